@@ -42,13 +42,15 @@ pub struct ProductOutline {
     pub id: String,
     /// Any id of each of its listings.
     pub listings: Vec<String>,
+    /// True if it is not published.
+    pub is_draft: bool,
 }
 
 impl ProductOutline {
     /// The outline of a listing that is fetched by its own id.
     #[must_use]
     pub fn of_listing(id: &str) -> Self {
-        Self { id: id.into(), listings: vec![id.into()] }
+        Self { id: id.into(), listings: vec![id.into()], is_draft: false }
     }
 }
 

@@ -351,6 +351,12 @@ pub const FAILED_RETRY_MS: Millis = DAY_MS;
 pub const FAILED_LOWERING_RETRY_MS: Millis = 15 * SECOND_MS;
 /// Unpaid orders that hold units at the same time. A further one becomes a dead letter.
 pub const UNPAID_ORDERS_MAX: usize = 100_000;
+/// Levels in the backlog of a new connection. The orders of further ones lower other shops at once.
+pub const BACKLOG_LEVELS_MAX: usize = 50_000;
+/// The largest quantity that becomes a first count without a person. A larger one may be a barcode.
+pub const FIRST_COUNT_MAX: i64 = 100_000;
+/// How long the new listing of another shop can dispute a first count. It exceeds any channel's time to list an order.
+pub const FIRST_COUNT_OPEN_MS: Millis = 2 * HOUR_MS;
 /// The longest pause of a channel that ends by itself.
 pub const PAUSE_MS_MAX: Millis = DAY_MS;
 /// Listings of a channel that are checked when all its orders have arrived.

@@ -75,8 +75,16 @@ pub(crate) fn full_id(state: &state::State, channel: &str, kind: &str, id: &str)
     if !is_known(&item) && is_known(&variant) { variant } else { item }
 }
 
-fn reason(why: &Hindrance, has_suggestions: bool) -> String {
+fn reason(entry: &CatalogueEntry, has_suggestions: bool) -> String {
+    let LinkState::Open(why) = &entry.link else {
+        return "its link was undone, so it is not updated and may show 0: link it, or unlink it"
+            .into();
+    };
     match why {
+        Hindrance::Draft => "it is a draft, and links itself once it is published",
+        Hindrance::NoMatch if entry.text().is_none() && !has_suggestions => {
+            "it has no SKU in the shop: give it one there, or link it"
+        }
         Hindrance::Unreviewed => {
             "its SKU is unknown; its barcode is tried once the catalogue is read"
         }
@@ -87,7 +95,7 @@ fn reason(why: &Hindrance, has_suggestions: bool) -> String {
         Hindrance::NoMatch => {
             "neither its SKU nor its barcode is known: import its stock, or link it"
         }
-        Hindrance::SharedSku => "other listings have its SKU: give each its own, or link them",
+        Hindrance::SharedSku => "other listings have its SKU: link them if they are the same goods, or give each its own",
         Hindrance::OtherSku => {
             "its SKU there is another than the one it sells: link it to the right one"
         }
@@ -114,8 +122,8 @@ fn listing(state: &state::State, channel: &str, entry: &CatalogueEntry) -> Catal
         (LinkState::Linked, _) => LinkStatus::Linked,
     };
     let suggestions = if name.is_none() { state.suggestions(entry) } else { Vec::new() };
-    let why = if let LinkState::Open(why) = &entry.link { Some(why) } else { None };
-    let why = why.filter(|why| entry.needs_person() || **why == Hindrance::Parent);
+    let has_reason = entry.needs_person()
+        || matches!(entry.link, LinkState::Open(Hindrance::Parent | Hindrance::Draft));
     let filled = |text: &Option<String>| text.clone().filter(|text| !text.is_empty());
     let tracking = item.tracking.as_ref().map(|tracking| match tracking {
         Tracking::Own => StockTracking::Own,
@@ -138,7 +146,7 @@ fn listing(state: &state::State, channel: &str, entry: &CatalogueEntry) -> Catal
             .then(|| intent(state.data().backorder_intent(channel, entry))),
         sku: name.map(|name| name.sku.to_string()),
         status: status.into(),
-        reason: why.map(|why| reason(why, !suggestions.is_empty())),
+        reason: has_reason.then(|| reason(entry, !suggestions.is_empty())),
         suggestions: suggestions.iter().map(ToString::to_string).collect(),
     }
 }

@@ -95,6 +95,7 @@ pub(super) fn news(state: &State, channel: &str, products: Vec<Product>) -> Vec<
     for mut product in products {
         let mut items = std::mem::take(&mut product.items);
         items.retain_mut(|item| {
+            item.is_draft.take_if(|_| !state.uses(Feature::FirstCounts));
             item.sells_at_zero.take_if(|_| !state.uses(Feature::Backorders));
             let known =
                 data.catalogues.entries.get(&(channel.into(), item.spec.id.as_str().into()));

@@ -107,7 +107,7 @@ impl ProductPolls {
             products.push(product);
         }
         for outline in outlines {
-            let reason = connectors::key(outline.listings.join("\n").as_bytes());
+            let reason = connectors::key(format!("{outline:?}").as_bytes());
             if is_known(state, channel, &outline) {
                 self.fetched.1.remove(&outline.id);
             } else if self.fetched.1.get(&outline.id) != Some(&reason)
@@ -124,9 +124,12 @@ fn listed(state: &State, channel: &str, id: &str) -> Option<CatalogueEntry> {
     state.entry_named(channel, id).filter(|entry| entry.presence == Presence::Listed)
 }
 
-/// Returns true if the state has just the listings of an outline.
+/// Returns true if the state has just the listings of an outline, and knows that they are published.
 fn is_known(state: &State, channel: &str, outline: &ProductOutline) -> bool {
-    let own_id = |id: &String| Some(listed(state, channel, id)?.item.spec.id);
+    let own_id = |id: &String| {
+        let item = listed(state, channel, id)?.item;
+        (outline.is_draft || item.is_draft.is_none()).then_some(item.spec.id)
+    };
     outline.listings.iter().map(own_id).collect::<Option<BTreeSet<_>>>().is_some_and(|told| {
         state.entries_in(EntrySet::Below(channel, &outline.id), None).all(|((_, id), entry)| {
             told.contains(id.as_str()) || entry.get().presence != Presence::Listed

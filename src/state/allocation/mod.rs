@@ -542,6 +542,9 @@ impl Data {
                 let sources = known.sources_of(&listing);
                 let mut gone =
                     [listing.held(), listing.missing() - listing.unexplained.overwritten()];
+                if gone != [0, 0] && self.is_on_trial(key.channel()) {
+                    gone = [0, 0];
+                }
                 for units in gone.iter_mut().filter(|units| sources.len() > 1 && **units > 0) {
                     let left = |at: &str| {
                         self.available(&holder, at) - taken.get(at).copied().unwrap_or(0)

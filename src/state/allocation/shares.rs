@@ -97,17 +97,23 @@ impl Data {
             let is_abandoned = leaving.is_some_and(|leaving| leaving.is_abandoned);
             let sells_nothing = channel.definition.shows_on_hand();
             let is_kept = !is_abandoned && !sells_nothing;
+            let is_on_trial = self.is_on_trial(key.channel());
             all.push(SharingListing {
                 key,
                 sources: channel.sources_of(&listing),
                 weight: 0,
                 allocated: listing.allocated,
-                kept: if is_kept { listing.missing() + listing.doubtful() } else { 0 },
+                kept: if is_kept && !is_on_trial {
+                    listing.missing() + listing.doubtful()
+                } else {
+                    0
+                },
                 velocity: listing.pace.velocity,
                 buffer: listing.pace.buffer,
                 gives_up: listing.leaves
                     || leaving.is_some()
                     || channel.closed.is_some()
+                    || is_on_trial
                     || sells_nothing,
                 is_told: channel.definition.pushes,
             });

@@ -204,6 +204,7 @@ impl State {
             Some(Tracking::Untracked) if sku.is_some() && !is_excluded => Uncontrolled::Untracked,
             Some(Tracking::Untracked | Tracking::Marketplace | Tracking::Parent(_)) => return None,
             _ if item.quantity.is_some_and(|units| units <= 0) && !sells_at_zero => return None,
+            _ if item.is_draft == Some(true) && listings.is_empty() => return None,
             // A person has unlinked it. That matters only while it offers units of a SKU with stock.
             _ if is_excluded && (sku.is_none() || item.quantity.is_none()) => return None,
             _ if listings.is_empty() && entry.is_none() => Uncontrolled::Unknown,

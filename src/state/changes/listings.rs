@@ -151,6 +151,7 @@ impl State {
             && listing.in_flight.is_none()
             && listing.unanswered.is_none();
         self.unlist(work.stamp, &(key, added.sku.as_str().into()), is_untouched || !is_told);
+        self.note_undone(&(added.channel.as_str().into(), added.spec.id.as_str().into()));
         work.shares.full.insert(added.sku.as_str().into());
         work.touch(&added.sku, None);
     }

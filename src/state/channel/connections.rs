@@ -19,7 +19,7 @@ use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
 use crate::stock::Stock;
-use crate::{Key, Millis, Reply};
+use crate::{Id, Key, Millis, Reply};
 
 /// The connections, and what belongs to them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,6 +73,12 @@ pub struct Connection {
     /// When it reached its last stage; 0 if that is unknown. No audit was due before.
     #[serde(with = "formats::since_4")]
     pub opened: Millis,
+    /// Set if the shop gave the opening count: the id of that change, or 0 if nothing was counted.
+    #[serde(with = "formats::since_4")]
+    pub opening_change: Option<u64>,
+    /// The units of its orders from before the connection, by SKU and location, until the opening count is chosen.
+    #[serde(with = "formats::since_4")]
+    pub backlog: BTreeMap<(Id, Id), i64>,
 }
 
 /// The stages of a new connection, in order. The order keeps a sale from counting twice.
@@ -179,6 +185,9 @@ pub enum ConnectionEvent {
     /// The addresses of its webhooks change.
     #[serde(rename = "since 4: Route")]
     Route(RouteEvent),
+    /// A person has chosen the shop's quantities as the opening count: see [`Connection::opening_change`].
+    #[serde(rename = "since 4: OpenedByShop")]
+    OpenedByShop(u64),
 }
 
 impl Connections {
@@ -247,12 +256,8 @@ impl State {
             _ if !self.data.channels.contains_key(channel) => {
                 return Reply::Rejected(format!("there is no channel {channel:?}"));
             }
-            ConnectionEvent::Opened => {
-                let opened = if self.uses(Feature::Audits) { work.stamp.now } else { 0 };
-                if let Some(known) = self.data.connections.known.get_mut(channel) {
-                    (known.stage, known.opened) = (Stage::Done, opened);
-                }
-            }
+            ConnectionEvent::Opened => self.open_connection(work, channel, None),
+            ConnectionEvent::OpenedByShop(id) => self.open_connection(work, channel, Some(id)),
             ConnectionEvent::Subscribed { check, made } => {
                 notices = self.subscribed(work, channel, check, &made);
             }
@@ -305,6 +310,8 @@ impl State {
         let first = if definition.shadow { Stage::Catalogue } else { Stage::Done };
         let stage = known.filter(|_| is_same_shop).map_or(first, |known| known.stage);
         let opened = known.map_or(0, |known| known.opened);
+        let opening_change = known.filter(|_| is_same_shop).and_then(|known| known.opening_change);
+        let backlog = known.map(|known| known.backlog.clone()).unwrap_or_default();
         let linking = linking.or(former.is_none().then_some(LinkMode::Create));
         if let Reply::Rejected(why) = self.put_channel(work, channel, definition) {
             return Reply::Rejected(why);
@@ -326,18 +333,18 @@ impl State {
         let all = &mut self.data.connections;
         all.drafts.remove(channel);
         all.tokens.retain(|(of, given), _| of != channel || Some(*given) == refresh_token);
-        all.known.insert(
-            channel.into(),
-            Connection {
-                settings,
-                account,
-                is_polled,
-                is_secret_given,
-                version: work.stamp.index,
-                stage,
-                opened,
-            },
-        );
+        let connection = Connection {
+            settings,
+            account,
+            is_polled,
+            is_secret_given,
+            version: work.stamp.index,
+            stage,
+            opened,
+            opening_change,
+            backlog,
+        };
+        all.known.insert(channel.into(), connection);
         Reply::Done
     }
 
@@ -392,6 +399,7 @@ impl State {
             let mut waiting = data.reloads.range((name.into(), String::new())..);
             waiting.next().is_none_or(|((of, _), _)| of != name)
         };
+        let must_read = |sku: &str| data.listing(name, sku).is_some_and(|of| of.must_read);
         let known = data.connections.known.get(name)?;
         match known.stage {
             Stage::Orders if !known.is_polled => Some(Stage::Readings),
@@ -407,6 +415,13 @@ impl State {
                 };
                 let is_read = !waiting && data.walk.is_none() && channel.reading.is_none();
                 is_read.then(|| Stage::LateOrders(data.now + channel.lists_most_within_ms()))
+            }
+            // Listings with orders are read again.
+            Stage::Fetching
+                if data.is_on_trial(name)
+                    && self.urgent().of(name).any(|(_, of)| must_read(of)) =>
+            {
+                None
             }
             Stage::Fetching => is_fetched().then_some(Stage::Opening),
             Stage::LateOrders(_) | Stage::Opening | Stage::Done => None,

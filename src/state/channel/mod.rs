@@ -5,6 +5,7 @@
 //! | `capabilities` | the differences between kinds of channel |
 //! | `setup` | commands that set channels, policies and locations |
 //! | `connections` | settings and sealed credentials that the cluster keeps |
+//! | `opening` | orders from before a connection |
 //! | `webhook_route` | the addresses that receive webhooks, and the moves between them |
 //! | `erasures` | requests to erase buyers' data |
 //! | `closing`, `leaving` | closing a channel for a time; removing a channel or a listing |
@@ -14,6 +15,7 @@ pub mod closing;
 pub mod connections;
 pub mod erasures;
 pub(crate) mod leaving;
+mod opening;
 pub(crate) mod setup;
 pub mod webhook_route;
 

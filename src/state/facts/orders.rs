@@ -47,6 +47,9 @@ impl State {
         let (place, said) = ((cause.channel.into(), order.into()), traits.unwrap_or(&none));
         self.adopt_order(work, &place, |known| known.likeness(version, said, lines));
         let head = (order, version, whole);
+        if let Some(lines) = self.with_untracked(&place, lines, said) {
+            return self.merge_image(work, cause, head, &lines, traits);
+        }
         match self.with_stable_ids(&place, lines, said) {
             Some((lines, traits)) => self.merge_image(work, cause, head, &lines, Some(&traits)),
             None => self.merge_image(work, cause, head, lines, traits),
@@ -103,6 +106,9 @@ impl State {
         }
         if is_before {
             known.was_so_before(version, whole, lines);
+        }
+        if is_new {
+            self.note_old_order(cause.channel, &known);
         }
         let mut changed: BTreeSet<String> = lines.iter().map(|line| line.id.to_string()).collect();
         if whole && (is_before || version > known.whole) || known.erp.is_some() {
@@ -215,6 +221,7 @@ impl State {
             return Err("no channel".into());
         };
         let since = channel.since.max(now.saturating_sub(limits::ORDER_KEEP_MS));
+        let since = since.max(self.data.history_ends(&place.0, version));
         let own = channel.own_site();
         let mut known = known.unwrap_or_else(|| Order { since, ..Order::default() });
         self.data.names.renames.follow_order(&mut known);

@@ -310,7 +310,10 @@ impl State {
 
     /// Adds or changes a listing for a person.
     pub(crate) fn map_one(&mut self, work: &mut Work, place: &Place, spec: ListingSpec) {
+        let key = (place.0.channel().into(), spec.id.as_str().into());
+        let former = self.synced_listings(&key);
         self.map_as(work, place, spec, NameSource::Set);
+        self.note_inherited(&key, former);
     }
 
     pub(crate) fn map_as(

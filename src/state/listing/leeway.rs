@@ -79,7 +79,7 @@ impl Listing {
     }
 
     /// The quantity that pushes and known orders alone would have left. A reading changes it only by units that it absorbs.
-    fn explained_quantity(&self) -> Option<i64> {
+    pub(crate) fn explained_quantity(&self) -> Option<i64> {
         Some(self.shown? - self.open.sold + self.open.restocked - self.unexplained.drifting())
     }
 

@@ -51,6 +51,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::allocation::velocity::SalesPace;
 use crate::command::ListingSpec;
+use crate::sync::first_counts::CountNote;
 use crate::{Millis, Stamp, limits};
 
 pub use due::DueListings;
@@ -142,6 +143,9 @@ pub struct Listing {
     /// Units that the channel may have sold here since `shown` was requested.
     #[serde(with = "formats::since_3")]
     pub unsure: UnsureSales,
+    /// The bearing of its quantity on the count of its SKU.
+    #[serde(with = "formats::since_4")]
+    pub count_note: Option<CountNote>,
     /// Differences that would be no evidence of an edit.
     #[serde(with = "formats::since_4")]
     pub leeway: ListingLeeway,
@@ -223,6 +227,7 @@ impl Listing {
     /// anything else is uncertain.
     pub(crate) fn by_orders(&self) -> Option<i64> {
         let is_known = !self.open.is_empty() && self.unanswered.is_none() && !self.uncounted;
+        let is_known = is_known && !matches!(self.count_note, Some(CountNote::OldOrders(_)));
         let shown = self.shown.filter(|_| is_known && self.unsure.open() == 0)?;
         Some((shown - self.open.sold + self.open.restocked).max(0))
     }

@@ -445,6 +445,7 @@ impl State {
         let changed: Vec<_> = work.touched.keys().cloned().collect();
         for sku in &changed {
             self.cover_committed(work, sku);
+            self.take_first_counts(work, sku);
         }
         self.move_short_orders(work, &changed);
         for order in core::mem::take(&mut work.drawn_deliveries) {

@@ -82,6 +82,8 @@ pub enum Feature {
     Removals,
     /// A catalogue says which listings keep selling at 0, and a person says whether that is intended.
     Backorders,
+    /// A new product brings its first count, and a shop that is being connected changes no other.
+    FirstCounts,
     /// The cluster keeps the cursor of product polls, and a deleted listing starts a search for its successor.
     ProductPolls,
     /// Late and reordered events cause neither a drift nor a second writer.
@@ -114,6 +116,7 @@ impl Feature {
             | Self::Shipments
             | Self::Removals
             | Self::Backorders
+            | Self::FirstCounts
             | Self::ProductPolls
             | Self::LateEvents => 3,
         }

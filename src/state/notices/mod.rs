@@ -121,7 +121,7 @@ pub(crate) struct SkuBefore {
 
 impl SkuBefore {
     pub(crate) fn of(data: &Data, sku: &str, stock: &Stock) -> Self {
-        let is_blank = stock.levels.values().all(|of| !of.is_counted && of.on_hand <= 0);
+        let is_blank = stock.is_blank();
         Self { available: stock.available(), short: data.shortfalls(sku, stock), is_blank }
     }
 }
@@ -164,8 +164,10 @@ impl State {
         let mut noted = core::mem::take(&mut work.noted);
         for (sku, before) in core::mem::take(&mut work.before) {
             let Some(stock) = self.data.stock.get(sku.as_str()) else { continue };
-            // The open orders of a new shop come before its opening count, and are no shortfall.
-            if before.is_blank && self.data.connections.may_count(stock) {
+            // The open orders of a new shop or product come before its first count, and are no shortfall.
+            let data = &self.data;
+            if before.is_blank && (data.connections.may_count(stock) || data.shows_new_stock(stock))
+            {
                 continue;
             }
             let (available, after) = (stock.available(), self.data.shortfalls(&sku, stock));

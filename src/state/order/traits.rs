@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use super::LineImage;
 use crate::Millis;
 use crate::erp::ErpImage;
 use crate::limits::{DAY_MS, DISTINCT_NUMBER_LEN, HISTORY_AFTER_MS};
@@ -28,6 +29,9 @@ pub struct OrderTraits {
     pub name: Option<String>,
     /// Set by an ERP.
     pub erp: Option<ErpImage>,
+    /// Further lines, of items whose stock the channel does not track. They count only for SKUs that have stock.
+    #[serde(with = "formats::since_4")]
+    pub untracked: Vec<LineImage>,
 }
 
 impl OrderTraits {

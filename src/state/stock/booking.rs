@@ -152,6 +152,7 @@ impl State {
             self.arrive_elsewhere(work, booking);
         }
         self.take_back_counted(work, booking);
+        self.note_backlog(booking);
         Ok(())
     }
 

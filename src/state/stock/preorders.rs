@@ -38,7 +38,8 @@ impl Data {
     #[must_use]
     pub fn covered_at(&self, part: &str, location: &str) -> i64 {
         let level = self.preorders(part).and_then(|_| self.level(part, location));
-        self.available_part(part, location).saturating_add(self.cover(part, level.as_ref()))
+        let available = self.available_part(part, location) + self.backlog(part, location);
+        available.saturating_add(self.cover(part, level.as_ref()))
     }
 
     /// The units of a stocked SKU that a channel may sell at one of its locations; `None` stands for all channels. A fixed
@@ -50,7 +51,7 @@ impl Data {
         location: &str,
         is_first: bool,
     ) -> i64 {
-        let available = self.available_part(part, location);
+        let available = self.available_part(part, location) + self.backlog(part, location);
         let Some(rules) = self.preorders(part).filter(|_| !location.is_empty()) else {
             return available;
         };
@@ -73,8 +74,10 @@ impl Data {
     #[must_use]
     pub fn shortfalls(&self, sku: &str, stock: &Stock) -> BTreeMap<Id, i64> {
         let owing = stock.owing();
-        let short =
-            owing.map(|(at, level)| (at, -level.available() - self.cover(sku, Some(&level))));
+        let short = owing.map(|(at, level)| {
+            let cover = self.cover(sku, Some(&level)) + self.backlog(sku, &at);
+            (at, -level.available() - cover)
+        });
         short.filter(|(_, units)| *units > 0).collect()
     }
 

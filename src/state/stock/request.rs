@@ -235,6 +235,7 @@ impl State {
         level.is_counted |= level.on_hand >= 0;
         drop(level);
         self.note_location(location);
+        self.data.connections.end_backlogs(work, sku, location);
         self.note_counted(work, sku, location);
         self.end_dispute(work, sku, location);
     }

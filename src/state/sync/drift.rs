@@ -140,6 +140,9 @@ impl State {
             channel.is_some_and(|known| known.definition.is_told() && known.leaving.is_none());
         let listing = self.data.listing_at(place).filter(|listing| is_told && !listing.leaves);
         let Some(listing) = listing.filter(|of| !self.data.is_outdated(of)) else { return };
+        if self.data.awaits_first_count(place, &listing) {
+            return;
+        }
         let is_new = self.uses(Feature::Offers);
         if !is_new && was_too_small(&listing, units) {
             return;

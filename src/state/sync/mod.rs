@@ -4,11 +4,13 @@
 //! | --- | --- |
 //! | `pushes`, `owners` | pushes and their outcomes; the node that sends them |
 //! | `drift`, `writers` | differences that no order explains; other programs that write quantities |
+//! | `first_counts` | the counts of new products, from their shops |
 //! | `held` | units that a channel holds for unpaid orders |
 //! | `dues` | derived lists of listings that wait |
 
 pub mod drift;
 pub(crate) mod dues;
+pub mod first_counts;
 pub mod held;
 pub(crate) mod owners;
 pub(crate) mod pushes;

@@ -71,6 +71,8 @@ impl State {
                 listing.by_orders()
             };
             let guess = by_orders.filter(|guess| !fed && !is_outdated && *guess != quantity);
+            // No call checks a guess in shadow mode.
+            let guess = guess.filter(|_| !shadow || !self.uses(Feature::FirstCounts));
             let step = match if unread { guess } else { listing.shown } {
                 // Only the urgent lane reads, so that no reading is reported after a later one.
                 None if fed => continue,
@@ -190,6 +192,7 @@ impl State {
                     balance(listing, None);
                 });
                 self.clear_hidden_debt(&place, &before, quantity);
+                self.read_for_count(work, &place, &before);
                 push.filter(|of| of.quantity == quantity).map(|of| of.stale)
             }
             (Settled::Refused, Some(push)) => {

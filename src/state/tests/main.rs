@@ -8,6 +8,7 @@ mod common;
 mod connected;
 mod counts;
 mod exposure;
+mod first_counts;
 mod formats;
 mod kit_shares;
 mod layers;

@@ -184,6 +184,7 @@ pub fn product(
             quantity: Some(article.available),
             tracking: Some(Tracking::Own),
             sells_at_zero: None,
+            is_draft: None,
         })
     };
     let has_variations = listing.articles.iter().any(|article| article.id != listing.item);

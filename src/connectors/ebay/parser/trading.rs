@@ -207,8 +207,11 @@ impl TradingAnswer {
         self.root.all("ItemArray/Item").map(|element| {
             let item = element.text("ItemID").trim();
             let ids = articles(element).into_iter().map(|one| article_id(item, &specifics(one)));
-            (is_item(item) && state(element) == ListingState::FixedPrice)
-                .then(|| ProductOutline { id: item.into(), listings: ids.collect() })
+            (is_item(item) && state(element) == ListingState::FixedPrice).then(|| ProductOutline {
+                id: item.into(),
+                listings: ids.collect(),
+                is_draft: false,
+            })
         })
     }
 

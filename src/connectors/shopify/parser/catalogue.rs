@@ -210,6 +210,7 @@ impl Variant {
                 .filter(|units| is_tracked && json::level(*units).is_ok()),
             tracking: Some(tracking(is_tracked)),
             sells_at_zero: self.inventory_policy.as_deref().map(sells_at_zero),
+            is_draft: None,
         };
         match products.last_mut().filter(|last| last.id == id) {
             Some(last) => {

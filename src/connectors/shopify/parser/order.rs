@@ -41,7 +41,7 @@ pub(super) struct Item {
     /// The line's id.
     pub(super) line: u64,
     pub(super) variant: Option<u64>,
-    /// Set, and checked, only for tracked items. Refunds and shipments copy it.
+    /// Refunds and shipments copy that of a tracked item.
     pub(super) sku: Option<String>,
     /// True if Shopify keeps stock of the item.
     pub(super) tracked: bool,
@@ -110,6 +110,7 @@ impl Order {
         let known = self.known()?;
         let history = self.history();
         let (mut lines, mut remaining, mut odd) = (Vec::new(), Vec::new(), OddLines::default());
+        let mut untracked = Vec::new();
         for line in self.lines.iter().filter(|line| !line.item.is_gift_card) {
             let id = line.item.line.to_string();
             let known = known.get(&line.item.line).copied().unwrap_or_default();
@@ -118,7 +119,8 @@ impl Order {
             let Some(quantity) = wanted else { continue };
             let units = line.remaining(quantity, known, self.marks.is_cancelled());
             remaining.extend(units.map(|units| RemainingUnits { line: id.clone(), units }));
-            if line.item.tracked {
+            if line.item.tracked || line.item.variant.is_some() {
+                let lines = if line.item.tracked { &mut lines } else { &mut untracked };
                 let fulfilled = history.map_or(0, |history| self.gone_at_import(line, history));
                 let (listing, sku) = (line.item.listing(), line.item.sku.clone());
                 let fulfilled = fulfilled.min(quantity);
@@ -129,8 +131,6 @@ impl Order {
         let order = self.id.to_string();
         let (placed, originals) = (self.marks.placed(), self.marks.originals());
         let name = channels::originals::order_name(&self.marks.name, &order);
-        let traits =
-            OrderTraits { placed, history, originals, name, ..OrderTraits::default() }.boxed();
         let is_tracked = |id: &u64| lines.iter().any(|line| line.id == id.to_string());
         let assigned = self.assigned.iter().filter(|of| is_tracked(&of.line));
         let assigned = assigned.map(|of| {
@@ -139,12 +139,18 @@ impl Order {
         });
         let assigned = assigned.collect::<Result<Vec<_>, String>>()?;
         let sold_at = self.sold_at.iter().flat_map(|place| {
-            lines.iter().map(move |line| (line.id.clone(), gid("Location", *place)))
+            lines
+                .iter()
+                .chain(&untracked)
+                .map(move |line| (line.id.clone(), gid("Location", *place)))
         });
         let refunds = self.refunds.iter().flatten().flat_map(Refund::places);
         let shipped = self.fulfillments.iter().flat_map(Fulfillment::places);
         let mut facts: Vec<Fact> =
             places(sold_at.chain(refunds).chain(shipped)).into_iter().collect();
+        let traits =
+            OrderTraits { placed, history, originals, name, untracked, ..OrderTraits::default() }
+                .boxed();
         facts.push(Fact::Image { order, version: self.version, whole, lines, traits });
         let mut refunds = self.refunds.take().unwrap_or_default();
         refunds.sort_by_key(|refund| refund.id);
@@ -214,16 +220,21 @@ impl Item {
         Self { line, variant: None, sku: None, tracked: true, is_gift_card: false }
     }
 
+    /// Checks a SKU. An odd one of an item that is not tracked does not spoil its order.
+    pub(super) fn sku_of(text: Option<&str>, tracked: bool) -> Result<Option<String>, String> {
+        json::sku(text).or_else(|why| if tracked { Err(why) } else { Ok(None) })
+    }
+
     fn listing(&self) -> Option<String> {
-        self.variant.filter(|_| self.tracked).map(|variant| gid("ProductVariant", variant))
+        self.variant.map(|variant| gid("ProductVariant", variant))
     }
 
     fn removal(&self, id: String, quantity: i64, removal: Removal) -> Result<RemovalLine, String> {
         Ok(RemovalLine {
             id,
             line: self.line.to_string(),
-            listing: self.listing(),
-            sku: self.sku.clone(),
+            listing: self.listing().filter(|_| self.tracked),
+            sku: self.sku.clone().filter(|_| self.tracked),
             quantity: json::quantity(quantity)?,
             removal,
         })
@@ -296,8 +307,11 @@ impl Fulfillment {
     /// The places from which units left, by the id of the removal.
     pub(super) fn places(&self) -> impl Iterator<Item = (String, String)> {
         let place = self.left.filter(|_| self.progress == Progress::Shipped);
-        let tracked = self.lines.iter().filter(|(item, _)| item.tracked);
-        let lines: BTreeSet<u64> = tracked.map(|(item, _)| item.line).collect();
+        let goods = self
+            .lines
+            .iter()
+            .filter(|(item, _)| item.tracked || item.variant.is_some() && !item.is_gift_card);
+        let lines: BTreeSet<u64> = goods.map(|(item, _)| item.line).collect();
         lines.into_iter().filter_map(move |line| {
             Some((format!("fulfillment {}/{line}", self.id), gid("Location", place?)))
         })

@@ -250,7 +250,7 @@ impl LineBody {
         Ok(Item {
             line: self.id,
             variant: self.variant_id.flatten(),
-            sku: json::sku(self.sku.as_deref().filter(|_| tracked))?,
+            sku: Item::sku_of(self.sku.as_deref(), tracked)?,
             tracked,
             is_gift_card: self.gift_card,
         })

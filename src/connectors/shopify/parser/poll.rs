@@ -502,7 +502,7 @@ impl LineNode {
         let item = Item {
             line: id_of("LineItem", &self.id)?,
             variant: variant.map(|variant| id_of("ProductVariant", &variant.id)).transpose()?,
-            sku: json::sku(self.sku.as_deref().filter(|_| tracked))?,
+            sku: Item::sku_of(self.sku.as_deref(), tracked)?,
             tracked,
             is_gift_card: self.is_gift_card,
         };

@@ -101,6 +101,7 @@ impl VariantBody {
             quantity: self.inventory_quantity.filter(|units| json::level(*units).is_ok()),
             tracking: self.inventory_management.as_ref().map(|by| tracking(by.is_some())),
             sells_at_zero: self.inventory_policy.as_deref().map(sells_at_zero),
+            is_draft: None,
         })
     }
 }

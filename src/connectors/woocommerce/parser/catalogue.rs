@@ -135,6 +135,7 @@ impl ProductRow {
         Some(ProductOutline {
             id: self.id.to_string(),
             listings: ids.map(|id| id.to_string()).collect(),
+            is_draft: self.is_draft(),
         })
     }
 
@@ -157,6 +158,10 @@ impl ProductRow {
         let outdated = (!product.is_whole).then_some(CatalogueFact::Outdated { id });
         let changed = (!product.items.is_empty()).then_some(CatalogueFact::Changed(product));
         changed.into_iter().chain(outdated).collect()
+    }
+
+    fn is_draft(&self) -> bool {
+        matches!(self.status.as_deref(), Some("draft" | "pending"))
     }
 
     fn version(&self) -> u64 {
@@ -203,6 +208,7 @@ impl ProductRow {
                 matches!(allowed, "yes" | "notify") && tracking == Some(Tracking::Own)
             }),
             tracking,
+            is_draft: parent.is_none().then(|| self.is_draft()),
         })
     }
 
@@ -223,6 +229,7 @@ impl ProductRow {
         Some(CatalogueItem {
             sku: own(self.sku.as_ref(), parent.sku.as_ref()),
             description: description(name.as_deref(), barcode.as_deref(), picture),
+            is_draft: Some(parent.is_draft()),
             ..self.listing(Some(parent.id))?
         })
     }

@@ -106,7 +106,7 @@ pub(super) fn understand(value: &Value, settings: &OrderSettings) -> Result<Unde
         history: order.history(version).filter(|_| status == "completed" && !is_reduced),
         originals: order.originals(settings),
         name: order_name(&order.number, &order.id.to_string()),
-        erp: None,
+        ..OrderTraits::default()
     };
     let id = order.id.to_string();
     let (left, odd) = (order.left(version, &lines), odd.fact(&id)?);

@@ -38,6 +38,9 @@ pub struct CatalogueEntry {
     /// When it last stopped selling at 0; 0 if it never did. Its earlier orders stay backorders.
     #[serde(with = "formats::since_4")]
     pub(super) sold_at_zero_until: Millis,
+    /// True if an undo has ended its link, and nobody has decided on it since.
+    #[serde(with = "formats::since_4")]
+    pub is_undone: bool,
 }
 
 /// How the ids of a listing are linked.
@@ -104,6 +107,9 @@ pub enum Hindrance {
     Untracked,
     /// Its SKU cannot have it, for this reason.
     Refused(String),
+    /// It links itself once it is published.
+    #[serde(rename = "since 4: Draft")]
+    Draft,
 }
 
 /// A link that comes back with its listing or its channel.
@@ -152,7 +158,10 @@ impl CatalogueEntry {
         matches!(
             self.link,
             LinkState::Open(
-                Hindrance::Unreviewed | Hindrance::SharedSku | Hindrance::SharedBarcode
+                Hindrance::Unreviewed
+                    | Hindrance::Draft
+                    | Hindrance::SharedSku
+                    | Hindrance::SharedBarcode
             )
         )
     }
@@ -171,8 +180,12 @@ impl CatalogueEntry {
     /// Returns true if it may be sold beyond the ledger's stock, and nobody has decided so.
     #[must_use]
     pub fn needs_person(&self) -> bool {
-        let LinkState::Open(why) = &self.link else { return false };
-        self.presence == Presence::Listed && (self.has_quantity() || *why == Hindrance::Untracked)
+        self.presence == Presence::Listed
+            && match &self.link {
+                LinkState::Linked | LinkState::Open(Hindrance::Draft) => false,
+                LinkState::Excluded => self.is_undone,
+                LinkState::Open(why) => self.has_quantity() || *why == Hindrance::Untracked,
+            }
     }
 
     /// Returns true if it is linked, and a quantity of 0 does not stop its sales.
@@ -206,6 +219,7 @@ impl CatalogueEntry {
         take(&mut known.tracking, item.tracking.as_ref());
         // False is not stored, so that it is no news for the entries of earlier releases.
         known.sells_at_zero = item.sells_at_zero.or(known.sells_at_zero).filter(|sells| *sells);
+        known.is_draft = item.is_draft.or(known.is_draft).filter(|is_draft| *is_draft);
         if !item.places.is_empty() {
             known.places.clone_from(&item.places);
         }

@@ -7,9 +7,10 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::{EntrySet, Presence, Tracking};
+use crate::command::Text;
 use crate::links::names::{Listed, is_number};
 use crate::machine::{State, Work};
-use crate::order::OrderLine;
+use crate::order::{LineImage, OrderLine, OrderPlace, OrderTraits};
 use crate::{Millis, limits};
 
 /// An id for whose SKU order lines wait.
@@ -100,6 +101,37 @@ impl State {
         if self.data.stock.get(sku).is_none() && tracking() == Some(Tracking::Untracked) {
             self.set_stockless_by_channel(work, sku, true);
         }
+    }
+
+    /// The lines of an image with its [untracked](OrderTraits::untracked) ones that count; `None` if none does.
+    pub(crate) fn with_untracked(
+        &self,
+        place: &OrderPlace,
+        lines: &[LineImage<impl Text>],
+        traits: &OrderTraits,
+    ) -> Option<Vec<LineImage>> {
+        let order = traits.untracked.first().map(|_| self.order(place).unwrap_or_default())?;
+        let data = &self.data;
+        let counts = |image: &&LineImage| {
+            let sku = data.names.resolve(&place.0, image.listing.as_deref(), image.sku.as_deref());
+            let has_stock =
+                sku.is_some_and(|of| data.is_established(&of) && !data.takes_no_stock(&of));
+            // A line that was left out and has shipped since stays out.
+            let known = order.lines.get(&image.id).filter(|_| order.placed > 0);
+            let units = [image.quantity, image.fulfilled, image.returned];
+            known.map_or(has_stock, |line| line.version > 0)
+                && units.iter().all(|units| (0..=limits::QUANTITY_MAX).contains(units))
+        };
+        let tracked = lines.iter().map(|line| LineImage {
+            id: String::from(&*line.id),
+            listing: line.listing.as_deref().map(String::from),
+            sku: line.sku.as_deref().map(String::from),
+            quantity: line.quantity,
+            fulfilled: line.fulfilled,
+            returned: line.returned,
+        });
+        let all: Vec<_> = tracked.chain(traits.untracked.iter().filter(counts).cloned()).collect();
+        (all.len() > lines.len()).then_some(all)
     }
 
     /// Lets the lines that wait for an id go on.

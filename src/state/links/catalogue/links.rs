@@ -7,8 +7,10 @@ use super::entry::Tie;
 use super::{CatalogueEntry, EntrySet, Hindrance, LinkState, Presence, Tracking};
 use crate::command::ListingSpec;
 use crate::links::names::{Listed, NameSource};
-use crate::listing::Place;
+use crate::listing::{Listing, Place};
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
+use crate::sync::first_counts::CountNote;
 use crate::{Data, Id, Packed};
 
 /// Why an entry is looked at.
@@ -133,6 +135,8 @@ impl State {
         } else {
             entry.link == LinkState::Excluded || entry.tie != Tie::None && !was_kept
         };
+        entry.is_undone &= is_removed;
+        let inherited = self.synced_listings(key);
         entry.link = if is_removed {
             if !is_named {
                 self.forget_links(key, &entry);
@@ -142,6 +146,7 @@ impl State {
             self.link(work, key, &entry, occasion)
                 .map_or_else(LinkState::Open, |()| LinkState::Linked)
         };
+        self.note_inherited(key, inherited);
         entry.tie = match self.data.names.firm(&key.0, &key.1) {
             None => Tie::None,
             Some(name) if name.source == NameSource::Set || entry.text() == Some(&name.sku) => {
@@ -170,6 +175,7 @@ impl State {
         let (channel, id) = (key.0.as_str(), key.1.as_str());
         let name = self.data.names.firm(channel, id);
         let is_set = name.as_ref().is_some_and(|name| name.source == NameSource::Set);
+        let is_new = name.is_none() && entry.has_quantity();
         let sku = match (name, entry.parent()) {
             (Some(name), _) if is_set => name.sku,
             (_, Some(parent)) => {
@@ -195,12 +201,7 @@ impl State {
             }
             (None, None) => self.find_sku(key, entry, occasion.is_partial)?,
         };
-        let is_untracked = entry.item.tracking == Some(Tracking::Untracked);
-        if is_untracked && !self.data.is_established(&sku) {
-            self.set_stockless_by_channel(work, &sku, true);
-        } else if entry.item.tracking == Some(Tracking::Own) && self.data.is_stockless(&sku) {
-            self.set_stockless_by_channel(work, &sku, false);
-        }
+        self.follow_tracking(work, entry, &sku);
         // A listing that is never pushed would take a share. That of an ERP takes none, and names the product of deliveries.
         let definition = self.data.channels.get(channel).map(|of| &of.definition);
         let has_listings = definition.is_some_and(|of| of.pushes || of.shows_on_hand());
@@ -219,20 +220,58 @@ impl State {
             self.stock_mut(&sku);
             work.touch(&sku, None);
         }
+        let inherits = is_new && has_listings && self.inherits_link(key, entry, &sku);
+        let source = if inherits { NameSource::Set } else { NameSource::Linked };
         for id in entry.item.spec.ids() {
-            self.name_id(channel, id, &sku, NameSource::Linked);
+            self.name_id(channel, id, &sku, source);
         }
         // Several listings of a SKU would overwrite each other's texts.
         let first = self.data.listed_on(channel, &sku).next().map(|(_, first)| first.get().spec.id);
         if entry.parent().is_none() && first.is_none_or(|first| first == id) {
             self.describe_by_channel(work, channel, &sku, &entry.item.description);
         }
-        if is_untracked && !self.data.takes_no_stock(&sku) {
+        if entry.item.tracking == Some(Tracking::Untracked) && !self.data.takes_no_stock(&sku) {
             Err(Hindrance::Untracked)
-        } else if is_set || entry.parent().is_some() {
+        } else if is_set || inherits || entry.parent().is_some() {
             Ok(())
         } else {
             self.check_link(key, entry, &sku)
+        }
+    }
+
+    fn follow_tracking(&mut self, work: &mut Work, entry: &CatalogueEntry, sku: &str) {
+        if entry.item.tracking == Some(Tracking::Untracked) && !self.data.is_established(sku) {
+            self.set_stockless_by_channel(work, sku, true);
+        } else if entry.item.tracking == Some(Tracking::Own) && self.data.is_stockless(sku) {
+            self.set_stockless_by_channel(work, sku, false);
+        }
+    }
+
+    /// The listings of an id that show the ledger's quantity, before the id may get another SKU.
+    pub(crate) fn synced_listings(&self, key: &Listed) -> Vec<(Id, Listing)> {
+        let places = self.data.connections.gives_counts(&key.0).then(|| self.places_of(key));
+        let listing = |place: Place| Some((place.1.clone(), self.data.listing_at(&place)?));
+        places.into_iter().flatten().filter_map(listing).filter(|(_, of)| !of.uncounted).collect()
+    }
+
+    /// Notes the quantities that those listings have brought along to another SKU.
+    pub(crate) fn note_inherited(&mut self, key: &Listed, former: Vec<(Id, Listing)>) {
+        for (sku, former) in former {
+            for place in self.places_of(key).iter().filter(|place| place.1 != sku) {
+                self.change_listing(place, |listing| {
+                    if listing.spec == former.spec {
+                        listing.count_note = former.expected().map(CountNote::Inherited);
+                    }
+                });
+            }
+        }
+    }
+
+    /// Has a person asked about a listing whose link an undo ends.
+    pub(crate) fn note_undone(&mut self, key: &Listed) {
+        let entry = self.data.catalogues.entries.get(key).map(Packed::get);
+        if let Some(entry) = entry.filter(|_| self.uses(Feature::FirstCounts)) {
+            self.put_entry(key, Some(&CatalogueEntry { is_undone: true, ..entry }));
         }
     }
 
@@ -380,7 +419,12 @@ impl State {
             }
             self.put_entry(
                 &key,
-                Some(&CatalogueEntry { link: LinkState::Excluded, kept: None, ..entry }),
+                Some(&CatalogueEntry {
+                    link: LinkState::Excluded,
+                    kept: None,
+                    is_undone: false,
+                    ..entry
+                }),
             );
             self.note_renamed(channel, &key.1);
         }

@@ -3,8 +3,9 @@
 use alloc::vec::Vec;
 
 use super::{CatalogueEntry, EntrySet, Hindrance, LinkMode, LinkState, Presence, Tracking};
+use crate::channel::connections::Stage;
 use crate::ledger::Level;
-use crate::links::names::Listed;
+use crate::links::names::{Listed, NameSource};
 use crate::machine::State;
 use crate::machine::versions::Feature;
 use crate::{Data, Id, limits};
@@ -61,6 +62,11 @@ impl State {
     ) -> Result<Id, Hindrance> {
         if !self.links_itself(&key.0) {
             return Err(Hindrance::Manual);
+        } else if entry.item.is_draft.is_some()
+            && self.mode(&key.0) == LinkMode::Create
+            && self.data.connections.stage(&key.0) == Stage::Done
+        {
+            return Err(Hindrance::Draft);
         } else if let Some(sku) = self.sku_by_text(key, entry)? {
             return Ok(sku);
         } else if is_partial {
@@ -90,7 +96,9 @@ impl State {
         let is_excluded = |twin: &&CatalogueEntry| twin.link == LinkState::Excluded;
         // It may replace that listing, whose deletion is reported later.
         let is_other = |twin: &&CatalogueEntry| {
-            is_excluded(twin) || sku_of(twin).is_some_and(|sku| sku != own)
+            is_excluded(twin)
+                || sku_of(twin).is_some_and(|sku| sku != own)
+                || self.differs(key, entry, twin)
         };
         if self.shares_its_text(key, entry) || live.iter().any(is_other) {
             return Err(Hindrance::SharedSku);
@@ -122,6 +130,37 @@ impl State {
         let is_untracked = entry.item.tracking == Some(Tracking::Untracked);
         let is_named = data.is_established(own) || is_untracked && data.is_on_sale(own);
         Ok(former.or_else(|| is_named.then(|| own.into())))
+    }
+
+    /// Returns true if another listing with the same text has another name or quantity, and so may be other goods.
+    fn differs(
+        &self,
+        (channel, _): &Listed,
+        entry: &CatalogueEntry,
+        twin: &CatalogueEntry,
+    ) -> bool {
+        if !(self.uses(Feature::FirstCounts) && entry.has_quantity() && twin.has_quantity()) {
+            return false;
+        }
+        let (own, other) = (&entry.item, &twin.item);
+        // The quantity in the entry of a linked listing may be a day old.
+        let places = self.places_of(&(channel.clone(), other.spec.id.as_str().into()));
+        let shown = places.iter().filter_map(|place| self.data.listing_at(place)?.least());
+        let quantities = own.quantity.zip(shown.reduce(i64::saturating_add).or(other.quantity));
+        let names = own.description.name.as_ref().zip(other.description.name.as_ref());
+        quantities.is_some_and(|(own, other)| own != other)
+            || names.is_some_and(|(own, other)| !own.eq_ignore_ascii_case(other))
+    }
+
+    /// Returns true if a listing replaces a deleted one that a person had linked to this SKU.
+    pub(super) fn inherits_link(&self, key: &Listed, entry: &CatalogueEntry, sku: &str) -> bool {
+        let text = entry.text().filter(|text| *text != sku && self.uses(Feature::FirstCounts));
+        let twins =
+            text.into_iter().flat_map(|text| self.others_in(EntrySet::Text(&key.0, text), key));
+        twins.filter_map(|twin| twin.kept).any(|kept| {
+            kept.name.source == NameSource::Set
+                && self.data.names.renames.since(&kept.name.sku, kept.renamed) == sku
+        })
     }
 
     pub(super) fn sku_of_barcode(

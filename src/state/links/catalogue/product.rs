@@ -76,6 +76,9 @@ pub struct CatalogueItem {
     /// True if the channel takes orders for it while its quantity is 0.
     #[serde(with = "formats::since_4")]
     pub sells_at_zero: Option<bool>,
+    /// True if it is not published. Its SKU and quantity may still be those that a duplicate begins with.
+    #[serde(with = "formats::since_4")]
+    pub is_draft: Option<bool>,
 }
 
 /// The texts by which people know an article.

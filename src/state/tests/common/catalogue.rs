@@ -10,7 +10,8 @@ use state::links::catalogue::{
 
 use super::words::{option, spec, version};
 
-/// A listing: `11=MUG`, then `,variant=101`, `,barcode=4006381333931`, `,parent=10`, `,own`, `,untracked` or `,backorders=yes`.
+/// A listing: `11=MUG`, then `,variant=101`, `,barcode=4006381333931`, `,parent=10`, `,own`, `,untracked`,
+/// `,draft`, `,name=Mug`, `,units=5` or `,backorders=yes`.
 fn item(word: &str) -> CatalogueItem {
     let words: Vec<&str> = word.split(',').collect();
     let (id, sku) = words[0].split_once('=').unwrap();
@@ -24,6 +25,9 @@ fn item(word: &str) -> CatalogueItem {
         None => Tracking::Own,
     });
     item.sells_at_zero = option(&words, "backorders").map(|allowed| allowed == "yes");
+    item.is_draft = Some(words.contains(&"draft"));
+    item.description.name = option(&words, "name").map(Into::into);
+    item.quantity = option(&words, "units").map(|units| units.parse().unwrap());
     item
 }
 

@@ -3,6 +3,7 @@
 use state::changes::{
     ChangeHeader, ChangeKind, ChangeRows, ChangeStep, FormerQuantity, QuantityMeaning,
 };
+use state::channel::connections::{ConnectionEvent, NewConnection, SealedSettings};
 use state::{Command, Data};
 
 use super::Node;
@@ -40,4 +41,25 @@ pub fn exported(data: &Data) -> String {
     let kept = (0..100).flat_map(|change| data.changes.former_quantities(change));
     let kept: Vec<String> = kept.map(|of| format!("{}*{}", of.sku, of.shown.unwrap())).collect();
     format!("kept: [{}]\n", kept.join(" "))
+}
+
+/// `connect CHANNEL` connects a `WooCommerce` shop. `opened CHANNEL shop` makes the newest change its opening count.
+pub fn connection(node: &Node, words: &[&str]) -> Command {
+    let event = match words.get(2) {
+        None => ConnectionEvent::Connect(Box::new(NewConnection {
+            definition: state::channel::Definition::new("woocommerce", "main"),
+            settings: SealedSettings::default(),
+            account: words[1].into(),
+            is_polled: true,
+            is_secret_given: false,
+            refresh_token: None,
+            linking: None,
+        })),
+        Some(&"shop") => {
+            let changes = node.state.data().changes.known();
+            ConnectionEvent::OpenedByShop(changes.keys().max().copied().unwrap_or(0))
+        }
+        Some(_) => ConnectionEvent::Opened,
+    };
+    Command::Connection { channel: words[1].into(), event }
 }

@@ -133,6 +133,7 @@ pub fn fact(text: &str) -> Fact {
             let lines = lines.iter().map(|word| image_line(word)).collect();
             image_of(order, version(v), true, lines)
         }
+        ["untracked" | "placed", order, ref rest @ ..] => with_traits(order, rest),
         ["copy", order, v, of, ref lines @ ..] => copy(order, version(v), of, lines),
         ["refund", order, v, id, part, how] => {
             let removal = match how {
@@ -392,4 +393,21 @@ pub fn carried_out(step: &str, shown: &mut i64) -> Option<(String, Vec<(&'static
     let units = if follows { format!("{before} {shown}") } else { String::new() };
     let outcome = (if follows { "follow" } else { "confirm" }, units);
     Some((format!("pushed: from {before} to {shown}"), vec![outcome]))
+}
+
+/// An order with an untracked line, or one that says when it was placed.
+fn with_traits(order: &str, words: &[&str]) -> Fact {
+    let [placed @ .., v, line] = words else { panic!("{words:?}") };
+    let (mut traits, mut lines) = (OrderTraits::default(), vec![image_line(line)]);
+    match placed.first() {
+        Some(placed) => traits.placed = version(placed),
+        None => traits.untracked = std::mem::take(&mut lines),
+    }
+    Fact::Image {
+        order: order.into(),
+        version: version(v),
+        whole: false,
+        lines,
+        traits: traits.boxed(),
+    }
 }

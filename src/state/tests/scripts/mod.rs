@@ -36,6 +36,8 @@
 //! * `file ROW` is a change with a row such as `receipt MUG 5`, `po MUG 5`, `count MUG 5 [TIME]`, `name MUG Mug` and `kit SET
 //!   MUG*2`; `undo` undoes the newest change that stands;
 //! * `close CHANNEL for=7d`, `open CHANNEL`; `live CHANNEL MUG*5` goes live, and keeps that the channel showed 5;
+//! * `connect CHANNEL`, then `opened CHANNEL shop` or `ledger`; in a delivery, `placed 1 v-70d v1 L1=MUG*2` is an old order, and
+//!   `untracked 1 v1 L1=MUG*2` one of an item that the shop does not track;
 //! * queries: `exported`, `wakes` (the next tick of an idle cluster), `show`, `drifts`, `reloads`, `cursor`, `due`, `idle`, `judge`.
 
 use std::collections::BTreeSet;
@@ -260,6 +262,7 @@ impl Player {
                 let until = option(end, "for").map(|time| self.node.now + duration(time));
                 Command::CloseChannel { channel: channel.into(), until }
             }
+            ["connect" | "opened", ..] => common::live::connection(&self.node, &words),
             ["open", channel] => Command::OpenChannel { channel: channel.into() },
             ["live", channel, ref shown @ ..] => {
                 common::live::command(&mut self.node, channel, shown)

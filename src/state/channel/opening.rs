@@ -1,0 +1,122 @@
+//! Orders from before a connection. Each is deducted once, and none lowers another shop before the opening count is chosen.
+
+use crate::channel::connections::{Connections, Stage};
+use crate::ledger::MovementKind;
+use crate::limits::{BACKLOG_LEVELS_MAX, LATE_MS};
+use crate::machine::versions::Feature;
+use crate::machine::{State, Work};
+use crate::order::Order;
+use crate::stock::booking::Booking;
+use crate::sync::first_counts::CountNote;
+use crate::{Data, Millis};
+
+impl Connections {
+    /// Returns true if a channel gives the [first counts](crate::sync::first_counts) of new products.
+    #[must_use]
+    pub fn gives_counts(&self, channel: &str) -> bool {
+        self.known.get(channel).is_some_and(|known| known.opening_change.is_some())
+    }
+
+    /// Ends the backlogs of a level, because it is counted.
+    pub(crate) fn end_backlogs(&mut self, work: &mut Work, sku: &str, location: &str) {
+        for known in self.known.values_mut().filter(|known| !known.backlog.is_empty()) {
+            if known.backlog.remove(&(sku.into(), location.into())).is_some() {
+                work.touch(sku, None);
+            }
+        }
+    }
+}
+
+impl Data {
+    /// Returns true for a connected shop that has not gone live. Its listings take no share, and hold no units.
+    pub(crate) fn is_on_trial(&self, name: &str) -> bool {
+        self.connections.known.contains_key(name)
+            && self.versions.in_use() >= Feature::FirstCounts.since()
+            && self.channels.get(name).is_some_and(|of| {
+                of.definition.shadow && of.pushed.is_none() && of.leaving.is_none()
+            })
+    }
+
+    /// When a shop was connected, while its opening count is to be chosen.
+    fn connecting_since(&self, name: &str) -> Option<Millis> {
+        let is_connecting = self.connections.stage(name) < Stage::Done && self.is_on_trial(name);
+        is_connecting.then(|| self.channels.get(name)).flatten().map(|known| known.since)
+    }
+
+    /// The committed units of a level that stay on sale until an opening count is chosen.
+    #[must_use]
+    pub fn backlog(&self, sku: &str, location: &str) -> i64 {
+        let all = self.connections.known.iter();
+        let all = all.filter(|(name, of)| !of.backlog.is_empty() && self.is_on_trial(name));
+        all.filter_map(|(_, of)| of.backlog.get(&(sku.into(), location.into()))).sum()
+    }
+
+    /// The least [`Order::since`] of an order that is first seen with this version. While a shop is being connected, no
+    /// allowance is made for its clock: the opening count follows.
+    pub(crate) fn history_ends(&self, channel: &str, version: Millis) -> Millis {
+        let since = self.connecting_since(channel).filter(|_| !self.shows_on_hand(channel));
+        since.map_or(0, |since| since.min(version.saturating_add(1)) + LATE_MS)
+    }
+}
+
+impl State {
+    /// Ends the last stage of a connection. `change` is set if the shop gave the opening count.
+    pub(super) fn open_connection(&mut self, work: &mut Work, channel: &str, change: Option<u64>) {
+        let opened = if self.uses(Feature::Audits) { work.stamp.now } else { 0 };
+        let Some(known) = self.data.connections.known.get_mut(channel) else { return };
+        let is_repeated = known.stage == Stage::Done && change.is_some();
+        (known.stage, known.opened) = (Stage::Done, opened);
+        known.opening_change = known.opening_change.filter(|id| is_repeated && *id > 0).or(change);
+        if !core::mem::take(&mut known.backlog).is_empty() {
+            self.walk(work);
+        }
+    }
+
+    /// Keeps the units of a connecting shop's earlier orders on sale. The ledger's count may lack them already.
+    pub(crate) fn note_backlog(&mut self, booking: &Booking<'_>) {
+        let Some(channel) = booking.channel.filter(|_| booking.is_reported) else { return };
+        let Some(since) = self.data.connecting_since(channel) else { return };
+        let sign = match booking.kind {
+            MovementKind::Sale if booking.occurred.is_some_and(|at| at < since) => 1,
+            MovementKind::Cancellation => -1,
+            _ => return,
+        };
+        let Some(known) = self.data.connections.known.get_mut(channel) else { return };
+        for (sku, units) in booking.moves() {
+            let level = (sku.into(), booking.location.into());
+            let units = known.backlog.remove(&level).unwrap_or(0) + sign * units;
+            let has_stock = self.data.stock.get(sku).is_some_and(|stock| !stock.is_blank());
+            if units > 0 && has_stock && known.backlog.len() < BACKLOG_LEVELS_MAX {
+                known.backlog.insert(level, units);
+            }
+        }
+    }
+
+    /// Notes a new order that was too old for the first poll. The shop's opening count lacks its units, unless the next
+    /// reading finds that the shop took them only now.
+    pub(crate) fn note_old_order(&mut self, channel: &str, order: &Order) {
+        let change = self.data.connections.known.get(channel).and_then(|of| of.opening_change);
+        let is_old = |_: &u64| {
+            self.data.channels.get(channel).is_some_and(|known| known.is_before(order.placed))
+        };
+        let Some(change) = change.filter(is_old).filter(|_| order.same_sale.is_empty()) else {
+            return;
+        };
+        for line in order.lines.values().filter(|line| line.quantity > 0) {
+            let Some(sku) = &line.sku else { continue };
+            for place in self.meant(channel, sku, &line.location, line.listing.as_deref()) {
+                let Some(listing) = self.data.listing_at(&place) else { continue };
+                let location = self.data.sources_at(&place, &listing).first();
+                let count = location.and_then(|at| self.data.standing_count(sku, at));
+                let known =
+                    if let Some(CountNote::OldOrders(n)) = listing.count_note { n } else { 0 };
+                if count.is_some_and(|count| count.index == change) {
+                    self.change_listing(&place, |listing| {
+                        listing.count_note = Some(CountNote::OldOrders(known + line.quantity));
+                        listing.must_read = true;
+                    });
+                }
+            }
+        }
+    }
+}

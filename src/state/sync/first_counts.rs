@@ -1,0 +1,282 @@
+//! First counts: a shop that gave the opening count also gives the count of each new product.
+//!
+//! The listing is [uncounted](Listing::uncounted), and so left alone, until its channel has listed the orders from before its
+//! last change. Its quantity then becomes the available one. If another new listing disagrees, the lower quantity holds, and
+//! the difference is a [drift](super::drift).
+
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::ledger::{LevelCount, MovementKind};
+use crate::limits::{CLOCKS_APART_MS, FIRST_COUNT_MAX, FIRST_COUNT_OPEN_MS, LOOKED_AT_ONCE_MAX};
+use crate::listing::{Listing, Place, place_of};
+use crate::machine::versions::Feature;
+use crate::machine::{State, Work};
+use crate::order::OrderSet;
+use crate::stock::Stock;
+use crate::stock::booking::Booking;
+use crate::{Data, Id};
+
+/// The bearing of a listing's quantity on the count of its SKU.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CountNote {
+    /// It showed this quantity for another SKU, so that is no count.
+    Inherited(i64),
+    /// It gave the first count.
+    Given {
+        /// The log index of the count.
+        index: u64,
+        /// The units on hand.
+        units: i64,
+    },
+    /// Orders from before the connection have just taken these units. The opening count may lack them.
+    OldOrders(i64),
+}
+
+impl Stock {
+    /// Returns true if it was never counted, and has nothing on hand.
+    #[must_use]
+    pub fn is_blank(&self) -> bool {
+        self.levels.values().all(|level| !level.is_counted && level.on_hand <= 0)
+    }
+}
+
+impl Data {
+    pub(crate) fn sources_at(&self, (key, _): &Place, listing: &Listing) -> &[String] {
+        self.channels.get(key.channel()).map(|of| of.sources_of(listing)).unwrap_or_default()
+    }
+
+    /// The listing that has just given the standing count of a level, and the units.
+    fn first_count_at(&self, sku: &str, location: &str) -> Option<(Place, i64)> {
+        let count = self.level(sku, location)?.count;
+        let count = count.filter(|count| self.now < count.at + FIRST_COUNT_OPEN_MS)?;
+        self.stock.get(sku)?.listings.iter().find_map(|(key, listing)| {
+            let CountNote::Given { index, units } = listing.count_note? else { return None };
+            let place = (key, Id::from(sku));
+            let is_there = self.sources_at(&place, &listing).iter().any(|at| at == location);
+            (index == count.index && is_there).then_some((place, units))
+        })
+    }
+
+    /// Returns true if a listing's shop, and nothing else, says how much of its SKU there is.
+    fn is_counted_by_shop(&self, place: &Place, listing: &Listing) -> bool {
+        let (channel, sku) = (place.0.channel(), place.1.as_str());
+        let known = self.channels.get(channel).filter(|_| self.connections.gives_counts(channel));
+        let Some((known, stock)) = known.zip(self.stock.get(sku)) else { return false };
+        let sources = known.sources_of(listing);
+        let is_selling = known.definition.is_told()
+            && known.closed.is_none()
+            && known.leaving.is_none()
+            && !listing.leaves
+            && listing.fault.is_none()
+            && sources.first().is_some_and(|at| !at.is_empty());
+        let has_erp = stock.listings.keys().any(|key| self.shows_on_hand(key.channel()));
+        let is_received = listing.shown == Some(self.available_in(sku, sources));
+        let is_open = stock.levels.iter().all(|(at, level)| {
+            if level.is_counted {
+                self.first_count_at(sku, &at).is_some()
+            } else {
+                level.on_hand <= 0 || is_received
+            }
+        });
+        is_selling && is_open && !has_erp && self.kits.components(sku).is_none()
+    }
+
+    /// Returns true if a listing's quantity will become a count without a person.
+    pub(crate) fn awaits_first_count(&self, place: &Place, listing: &Listing) -> bool {
+        let Some(shown) = listing.shown.filter(|_| listing.uncounted) else { return false };
+        let unsold = shown - self.available_in(&place.1, self.sources_at(place, listing));
+        shown <= FIRST_COUNT_MAX
+            && listing.uncounted_units.is_none()
+            && listing.count_note != Some(CountNote::Inherited(unsold))
+            && self.is_counted_by_shop(place, listing)
+    }
+
+    /// Returns true if a shop shows, or may show, stock of a SKU that nobody has counted. Its sales are then no oversell.
+    #[must_use]
+    pub fn shows_new_stock(&self, stock: &Stock) -> bool {
+        let mut listings = stock.listings.packed();
+        listings.any(|(key, listing)| {
+            let listing = self.connections.gives_counts(key.channel()).then(|| listing.get());
+            listing.is_some_and(|of| {
+                let is_unread = of.shown.is_none() || of.must_read;
+                let is_given = matches!(of.count_note, Some(CountNote::Given { .. }));
+                of.uncounted || is_given || is_unread && of.confirmed.is_none()
+            })
+        })
+    }
+}
+
+impl State {
+    /// The number of a channel's listings whose SKU a person must count.
+    #[must_use]
+    pub fn listings_to_count(&self, channel: &str) -> u64 {
+        let uncounted = self.counts(channel).uncounted;
+        if uncounted == 0 || !self.data.connections.gives_counts(channel) {
+            return uncounted;
+        }
+        let waiting = self.wakes().of(channel).chain(self.due().of(channel));
+        let places = waiting.take(LOOKED_AT_ONCE_MAX).map(|(_, name)| place_of(channel, name));
+        let mut places: BTreeSet<Place> = places.collect();
+        places.retain(|place| {
+            self.data.listing_at(place).is_some_and(|of| self.data.awaits_first_count(place, &of))
+        });
+        uncounted.saturating_sub(u64::try_from(places.len()).unwrap_or(0))
+    }
+
+    /// Applies a reading to the count of its SKU. `before` is the listing without that reading.
+    pub(crate) fn read_for_count(&mut self, work: &mut Work, place: &Place, before: &Listing) {
+        let listing = self.data.listing_at(place).filter(|_| self.uses(Feature::FirstCounts));
+        let known = self.data.channels.get(place.0.channel()).filter(|of| of.sells());
+        let Some((listing, known)) = listing.zip(known) else { return };
+        let (now, patience) = (work.stamp.now, known.patience_ms());
+        let is_pushed = before.in_flight.is_some() || before.unanswered.is_some();
+        // Units of orders that the quantity had lost before the previous reading.
+        let quantities = listing.explained_quantity().zip(before.explained_quantity());
+        let early = quantities.filter(|_| !is_pushed).map_or(0, |(new, old)| (new - old).max(0));
+        if let Some(CountNote::OldOrders(units)) = listing.count_note {
+            let rest = (units - early).min(listing.open.sold);
+            let note = (rest > 0).then_some(CountNote::OldOrders(rest));
+            self.change_listing(place, |listing| listing.count_note = note);
+            let location = self.data.sources_at(place, &listing).first().cloned();
+            let why = "the opening count lacked the units of an old order";
+            self.adjust_by_shop(work, place, &location.unwrap_or_default(), early.min(units), why);
+        } else if listing.uncounted {
+            // The first difference took the open sales for gone.
+            let twice = if before.shown.is_none() { listing.open.sold } else { 0 };
+            self.change_listing(place, |listing| {
+                listing.unexplained.explain(twice);
+                listing.unexplained.find(early, now, patience);
+            });
+        } else if let Some(units) = self.new_stock(place, &listing, before).filter(|_| !is_pushed) {
+            self.change_listing(place, |listing| {
+                (listing.uncounted, listing.overwrite) = (true, None);
+                listing.unexplained.forget_surplus(now);
+                listing.unexplained.find(units, now, patience);
+            });
+        }
+    }
+
+    /// The difference to the ledger, if a listing that was never pushed to shows a first count.
+    fn new_stock(&self, place: &Place, listing: &Listing, before: &Listing) -> Option<i64> {
+        let (data, sku) = (&self.data, place.1.as_str());
+        if listing.confirmed.is_some() || !data.is_counted_by_shop(place, listing) {
+            return None;
+        }
+        let (stock, shown) = (data.stock.get(sku)?, listing.shown?);
+        let units = shown - data.available_in(sku, data.sources_at(place, listing));
+        let is_sold_out = || {
+            let entry = self.entry_named(place.0.channel(), &listing.spec.id);
+            (listing.pace.sold > 0 || stock.listings.keys().nth(1).is_none())
+                && entry.is_none_or(|entry| !entry.sells_at_zero())
+        };
+        let is_new = if stock.is_blank() {
+            units > 0 && (shown > 0 || shown == 0 && is_sold_out())
+        } else {
+            units != 0 && shown > 0 && before.shown.is_none()
+        };
+        is_new.then_some(units)
+    }
+
+    /// Takes the first counts that the listings of a SKU are ready to give.
+    pub(crate) fn take_first_counts(&mut self, work: &mut Work, sku: &str) {
+        while let Some((place, listing)) = self.next_first_count(sku) {
+            let sources = self.data.sources_at(&place, &listing).to_vec();
+            self.take_first_count(work, &place, &listing, &sources);
+            if self.awaiting_first_count(sku).next().is_none() {
+                let levels = self.data.stock.get(sku).into_iter().flat_map(|of| of.levels.keys());
+                for location in levels.collect::<Vec<_>>() {
+                    self.note_counted(work, sku, &location);
+                }
+            }
+        }
+    }
+
+    fn awaiting_first_count(&self, sku: &str) -> impl Iterator<Item = (Place, Listing)> {
+        let stock = self.data.stock.get(sku).filter(|_| !self.data.connections.known.is_empty());
+        let listings = stock.into_iter().flat_map(|stock| stock.listings.packed());
+        listings
+            .filter(|(key, _)| self.counts(key.channel()).uncounted > 0)
+            .map(move |(key, listing)| ((key, Id::from(sku)), listing.get()))
+            .filter(|(place, listing)| self.data.awaits_first_count(place, listing))
+    }
+
+    /// A listing that shows no less than the count of another need not wait for its orders.
+    fn next_first_count(&self, sku: &str) -> Option<(Place, Listing)> {
+        self.awaiting_first_count(sku).find(|(place, listing)| {
+            let sources = self.data.sources_at(place, listing);
+            let is_no_less = self.data.is_counted_in(sku, sources)
+                && listing.shown >= Some(self.data.available_in(sku, sources));
+            !listing.must_read && (is_no_less || listing.unexplained.found().is_empty())
+        })
+    }
+
+    fn take_first_count(
+        &mut self,
+        work: &mut Work,
+        place: &Place,
+        listing: &Listing,
+        sources: &[String],
+    ) {
+        let (sku, stamp, shown) = (place.1.as_str(), work.stamp, listing.shown.unwrap_or(0));
+        self.data.drifts.forget(place);
+        self.change_listing(place, |listing| {
+            (listing.uncounted, listing.count_note) = (false, None);
+            listing.unexplained.forget_surplus(stamp.now);
+        });
+        let given = sources.iter().find_map(|at| Some((at, self.data.first_count_at(sku, at)?)));
+        let Some(location) = given.as_ref().map(|(at, _)| *at).or(sources.first()) else { return };
+        let surplus = shown - self.data.available_in(sku, sources);
+        let unsold = surplus - self.sold_elsewhere(place, listing, sources);
+        let difference = match given {
+            None => unsold,
+            Some((_, (higher, _))) if surplus < 0 => {
+                self.data.drifts.put(&higher, -surplus, stamp.now);
+                surplus
+            }
+            Some((_, (_, units))) => {
+                self.data.drifts.put(place, unsold.min(shown - units).max(0), stamp.now);
+                return;
+            }
+        };
+        let difference = difference.max(-self.data.on_hand(sku, location));
+        self.adjust_by_shop(work, place, location, difference, "first count of a new product");
+        self.add_count(sku, location, LevelCount::single(stamp));
+        self.stock_mut(sku).levels.entry(location).is_counted = true;
+        let note = CountNote::Given { index: stamp.index, units: self.data.on_hand(sku, location) };
+        self.change_listing(place, |listing| listing.count_note = Some(note));
+        work.shares.full.insert(sku.into());
+    }
+
+    /// The open units that other channels have sold since a listing exists. Its own quantity still has them.
+    fn sold_elsewhere(&self, (key, sku): &Place, listing: &Listing, sources: &[String]) -> i64 {
+        let mut units = 0;
+        for (place, order) in self.orders_in(OrderSet::OpenOf(sku)) {
+            let order = order.get();
+            let is_own = order.same_sale.iter().chain([place]).any(|of| of.0 == key.channel());
+            if is_own || order.placed_at().saturating_add(CLOCKS_APART_MS) < listing.pace.since {
+                continue;
+            }
+            let lines = order.lines.iter().filter(|(_, of)| of.sku.as_deref() == Some(sku));
+            let open = lines.flat_map(|(id, line)| line.committed_at(order.places.get(id)));
+            units += open.filter(|(at, _)| sources.contains(at)).map(|(_, n)| n).sum::<i64>();
+        }
+        units
+    }
+
+    /// Books units that a listing shows already. They explain no difference of any listing.
+    fn adjust_by_shop(&mut self, work: &mut Work, place: &Place, at: &str, units: i64, why: &str) {
+        let booking = Booking {
+            channel: Some(place.0.channel()),
+            is_reported: true,
+            reason: Some(why),
+            ..Booking::new(work, MovementKind::Adjustment, &place.1, units, at, "count")
+        };
+        if units != 0 && self.write_lines(work, &booking).is_ok() {
+            self.note_on_hand(&booking);
+        }
+    }
+}
