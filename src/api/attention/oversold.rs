@@ -66,10 +66,11 @@ impl TracedSkus {
     }
 }
 
-/// Returns false for allowed backorders, and for the open orders of a new shop, which come before its opening count.
+/// Returns false for allowed backorders, and for the open orders of a new shop or product, which come before its first count.
 fn is_oversold(admin: &AdminApi, sku: &str, stock: &Stock, is_connecting: bool) -> bool {
-    let is_blank = stock.levels.values().all(|level| !level.is_counted && level.on_hand <= 0);
-    !(is_blank && is_connecting)
+    let is_new =
+        stock.is_blank() && (is_connecting || admin.read().state().data().shows_new_stock(stock));
+    !is_new
         && admin
             .read()
             .state()

@@ -101,7 +101,7 @@ impl ShopCheck<'_> {
             let products = examples(entries.map(|(_, entry)| items::listing(&entry.get())));
             self.found.add(Condition::listings_unlinked(name, unlinked, products).keyed(name));
         }
-        let uncounted = self.state.counts(name).uncounted;
+        let uncounted = self.state.listings_to_count(name);
         if uncounted > 0 && stage == Stage::Done {
             self.found.add(Condition::listings_uncounted(name, uncounted).keyed(name));
         }

@@ -131,7 +131,9 @@ fn compare(data: &Data, open: &[u64], history: &History) -> Result<Findings, His
                 expected,
                 ..Finding::new(defect, now)
             };
-            if level.on_hand < 0 && (level.is_counted || !is_connecting) {
+            if level.on_hand < 0
+                && (level.is_counted || !is_connecting && !data.shows_new_stock(stock))
+            {
                 let subject = FindingSubject::OnHand(sku.clone(), location.clone());
                 findings.insert(subject, finding(Defect::NegativeOnHand, level.on_hand, 0));
             }

@@ -33,7 +33,7 @@ use axum::http::HeaderMap;
 use state::allocation::policy::Policy;
 
 use super::{AdminApi, Problem, changes};
-use crate::channels::connect::opening::{by_location, shop_levels};
+use crate::channels::connect::opening::{by_location, lacks_open_orders, shop_levels};
 use crate::http::extract::{Json, Path, Query};
 use crate::http::route::{Route, routes};
 use crate::http::view;
@@ -266,6 +266,7 @@ pub(super) async fn opening(
         // The polls of an ERP take the counts that are missing.
         let is_wanted = |of: &ShopLevel| {
             of.ledger.map_or(is_available, |ledger| !only_new && ledger != of.shop)
+                || is_available && lacks_open_orders(data, of)
         };
         let levels = by_location(data, shop_levels(data, &channel).filter(is_wanted).collect());
         let digest = connectors::key(&serde_json::to_vec(&levels).unwrap_or_default());

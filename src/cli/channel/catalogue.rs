@@ -8,6 +8,7 @@ use crate::cli::ask::{ask, ask_all, show_all};
 use crate::cli::import::change::Consent;
 use crate::cli::output::{Rows, cell, headings, progress, show};
 use crate::cli::{CommandError, NodeAddress, import, one_of};
+use base::terminal::say_error;
 use client::{Answer, ApiCall};
 use model::OpenEnum;
 use model::catalogue::{
@@ -205,6 +206,11 @@ pub(crate) async fn unlinked(
 pub(crate) async fn link(args: LinkArgs) -> Result<(), CommandError> {
     let LinkArgs { channel, links, suggested, new_skus, consent, target } = args;
     let call = ApiCall::post(&["v1", "channels", &channel, "links"]);
+    if new_skus && links.is_empty() {
+        say_error(&format!(
+            "only a listing with a SKU of its own in the shop gets a new SKU: `stockraft channel listings {channel} --unlinked` has the reasons for the others"
+        ));
+    }
     import::links(call, &Links { links, suggested, new_skus }, consent, &target).await
 }
 

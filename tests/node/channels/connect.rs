@@ -42,7 +42,7 @@ pub(crate) async fn connect(
     say(node, format!("channel connect {name} --kind {kind}{settings} {fast} {more}").trim()).await
 }
 
-async fn say(node: &Node, line: &str) -> Result<String, String> {
+pub(super) async fn say(node: &Node, line: &str) -> Result<String, String> {
     run(node, &line.split(' ').collect::<Vec<_>>()).await
 }
 

@@ -9,6 +9,7 @@ mod drifts;
 pub(crate) mod erp;
 mod large_answers;
 mod manage;
+mod opening;
 mod places;
 mod products;
 mod shares;

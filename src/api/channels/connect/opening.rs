@@ -11,6 +11,7 @@ use model::connect::{OpeningChoice, OpeningDetails, OpeningSource, ShopLevel};
 use state::allocation::sums::spread;
 use state::channel::Channel;
 use state::channel::connections::{ConnectionEvent, Stage};
+use state::machine::versions::Feature;
 use state::stock::Stock;
 use state::{Command, Data, Id};
 
@@ -39,14 +40,34 @@ pub(crate) fn shop_levels<'a>(
             let ledger = if is_erp {
                 data.level(sku, &location).map_or(0, |level| level.on_hand)
             } else {
+                let backlog: i64 = sources.iter().map(|at| data.backlog(sku, at)).sum();
+                let available = data.available_in(sku, &sources);
+                // Shops that were kept equal by hand have deducted each other's open orders already.
+                let available = if available + backlog == shop { shop } else { available };
                 // A shop shows no less than 0, unless it takes orders ahead of stock.
-                data.available_in(sku, &sources).max(shop.min(0))
+                available.max(shop.min(0))
             };
-            let ledger = data.is_counted_in(sku, &sources).then_some(ledger);
+            // A count stays one if more was shipped since, and a pushed quantity is the ledger's own.
+            let was_counted = |at: &String| data.level(sku, at).is_some_and(|of| of.is_counted);
+            let is_pushed = || {
+                channel.is_some_and(|of| shows_ledger(data, name, of))
+                    && data.listed_on(name, sku).all(|(_, of)| !of.get().uncounted)
+            };
+            let is_counted = data.is_counted_in(sku, &sources)
+                || !is_erp && (sources.iter().any(was_counted) || is_pushed());
+            let ledger = is_counted.then_some(ledger);
             let sells_from = if sources.len() > 1 { sources } else { Vec::new() };
             ShopLevel { sku: sku.to_string(), location, sells_from, shop, ledger }
         })
     })
+}
+
+/// Returns true if the ledger's count agrees with a shop, and lacks the units of that shop's open orders.
+pub(crate) fn lacks_open_orders(data: &Data, level: &ShopLevel) -> bool {
+    let own = std::slice::from_ref(&level.location);
+    let sources = if level.sells_from.is_empty() { own } else { &level.sells_from };
+    let backlog: i64 = sources.iter().map(|at| data.backlog(&level.sku, at)).sum();
+    backlog > 0 && data.available_in(&level.sku, sources) + backlog == level.shop
 }
 
 /// Turns the quantities of sums into those of locations. A shop does not say where its units lie. So more units are at the
@@ -194,7 +215,8 @@ pub(super) async fn get(
 /// Chooses the opening count.
 ///
 /// A shop's quantity becomes the available one, so the units of open orders come on top. That is a change, which can be
-/// undone. The polls of an ERP take its quantities for the levels that were never counted.
+/// undone. The polls of an ERP take its quantities for the levels that were never counted. After `shop` and `new`, a shop
+/// also gives the first count of each new product.
 #[utoipa::path(post, path = "/v1/channels/{channel}/opening", operation_id = "choose_opening", tag = "channels",
     params(("channel" = String, Path), DryRun), request_body = OpeningChoice,
     responses((status = 200, body = Imported), (status = 404, body = Problem), (status = 422, body = Problem),
@@ -240,9 +262,15 @@ pub(crate) async fn post(
         if channel.definition.shows_on_hand() && source != OpeningSource::Ledger {
             admin.change(&Command::TakeOpening { channel: name.clone() }).await?;
         }
-        admin
-            .change(&Command::Connection { channel: name, event: ConnectionEvent::Opened })
-            .await?;
+        let gives_counts = source != OpeningSource::Ledger
+            && !channel.definition.shows_on_hand()
+            && admin.read().state().uses(Feature::FirstCounts);
+        let event = if gives_counts {
+            ConnectionEvent::OpenedByShop(answer.change.unwrap_or(0))
+        } else {
+            ConnectionEvent::Opened
+        };
+        admin.change(&Command::Connection { channel: name, event }).await?;
     }
     Ok(Json(answer))
 }

@@ -168,9 +168,12 @@ pub(crate) async fn run(args: ConnectArgs) -> Result<(), CommandError> {
     let details = follow(&args).await?;
     let is_done =
         |stage: ConnectStage| details.steps.iter().any(|step| step.step == stage && step.done);
-    let is_repeated =
-        is_done(ConnectStage::Opening) && (is_done(ConnectStage::Live) || args.opening.is_none());
     let is_erp = ChannelKind::named(&details.kind).is_some_and(ChannelKind::is_master);
+    // For a live shop, `new` and `ledger` still say who counts new products.
+    let is_final = |source: &OpenEnum<OpeningSource>| {
+        is_done(ConnectStage::Live) && (is_erp || *source == OpeningSource::Shop)
+    };
+    let is_repeated = is_done(ConnectStage::Opening) && args.opening.as_ref().is_none_or(is_final);
     let is_opened = is_repeated || opening(&args, is_erp).await?;
     if !is_done(ConnectStage::Live) && is_opened && (args.live || args.asking().asks()) {
         match live::make_live(&args.target, &args.channel, args.asking()).await {
@@ -311,7 +314,7 @@ async fn opening(args: &ConnectArgs, is_erp: bool) -> Result<bool, CommandError>
     }
     let source = match &args.opening {
         Some(source) => source.clone(),
-        None if args.asking().asks() => questions::opening(found.different > 0)?.as_str().into(),
+        None if args.asking().asks() => questions::opening()?.as_str().into(),
         None => return Ok(false),
     };
     let call = ApiCall::post(&args.path("opening")).body(&OpeningChoice { source: source.clone() });

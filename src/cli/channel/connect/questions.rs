@@ -72,12 +72,13 @@ pub(crate) fn choice(
     }
 }
 
-pub(super) fn opening(has_differences: bool) -> Result<String, CommandError> {
+pub(super) fn opening() -> Result<String, CommandError> {
     say_error(
         "\nshop: take the shop's quantities as the count\nledger: keep the ledger's; SKUs that it never counted stay as \
-         the shop has them, and are not kept in step\nnew: keep the ledger's, and take the shop's for SKUs that it never counted",
+         the shop has them, and are not kept in step\nnew: keep the ledger's, and take the shop's for SKUs that it never counted\n\
+         With shop and new, products that you create there later bring their own count.",
     );
-    choice("Opening count", &["shop", "ledger", "new"], (!has_differences).then_some("shop"))
+    choice("Opening count", &["shop", "ledger", "new"], Some("new"))
 }
 
 fn ask_key(key: &KindKey, note: &str, request: &mut ConnectRequest) -> Result<(), CommandError> {

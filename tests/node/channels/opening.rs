@@ -1,0 +1,101 @@
+//! Promise: connecting a second shop keeps the stock right, and products that are created later need nobody.
+
+use marketplace::ShopKind;
+use serde_json::json;
+use testkit::{Cluster, until_true};
+
+use super::connect::{connect, say, start};
+use crate::support::seller::shows;
+
+// The open order of a shop that was kept equal by hand came off twice, and a split policy emptied the new shop.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_second_shop_joins_without_a_loss() {
+    let cluster = Cluster::start(1, |_| {}).await;
+    let node = &cluster.nodes[0];
+    let first = start(ShopKind::WooCommerce, "MUG", 8).await;
+    let second = start(ShopKind::WooCommerce, "MUG", 13).await;
+    second.ship(second.sell_one("MUG", 2).unwrap()).unwrap();
+    second.sell_one("MUG", 3).unwrap();
+    connect(node, "a", &first, "--opening new --live").await.unwrap();
+    let policies = json!({ "policies": [{ "sku": "*", "mode": "split", "weights": { "a": 3 } }] });
+    assert_eq!(node.send("PUT", "/v1/policies", Some(&policies)).await.unwrap().status, 200);
+    connect(node, "b", &second, "--opening new").await.unwrap();
+    let stock = node.get("/v1/stock/MUG").await;
+    assert_eq!((&stock["on_hand"], &stock["available"]), (&json!(11), &json!(8)));
+    assert!(first.pushes().is_empty());
+
+    let preview = async || say(node, "channel live b --dry-run").await.unwrap();
+    assert!(preview().await.contains("stockraft channel share b"));
+    assert!(say(node, "channel share b").await.unwrap().contains("b has a share"));
+    assert!(!preview().await.contains("no share"));
+    say(node, "channel live b").await.unwrap();
+    shows(&first, &[("MUG", 4)]).await;
+    shows(&second, &[("MUG", 4)]).await;
+}
+
+// `new` replaced a count of which more had been shipped than was there.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_count_below_zero_is_kept() {
+    let cluster = Cluster::start(1, |_| {}).await;
+    let node = &cluster.nodes[0];
+    let first = start(ShopKind::WooCommerce, "MUG", 5).await;
+    say(node, "stock receive MUG 1").await.unwrap();
+    say(node, "stock count MUG 2").await.unwrap();
+    connect(node, "a", &first, "--opening ledger").await.unwrap();
+    first.ship(first.sell_one("MUG", 5).unwrap()).unwrap();
+    let on_hand = async || node.get("/v1/stock/MUG").await["on_hand"].clone();
+    until_true("the shipment is booked", async || on_hand().await == -3).await;
+    let second = start(ShopKind::WooCommerce, "MUG", 5).await;
+    connect(node, "b", &second, "--opening new").await.unwrap();
+    assert_eq!(on_hand().await, -3);
+}
+
+// A product that was created after going live stayed without a count.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_product_brings_its_count() {
+    let cluster = Cluster::start(1, |_| {}).await;
+    let node = &cluster.nodes[0];
+    let shop = start(ShopKind::WooCommerce, "MUG", 0).await;
+    shop.delete_product("MUG").unwrap();
+    connect(node, "a", &shop, "--opening ledger --live").await.unwrap();
+    say(node, "channel connect a --opening new").await.unwrap();
+    shop.remake("MUG", 10).unwrap();
+    shop.sell_one("MUG", 4).unwrap();
+    until_true("it is counted", async || {
+        let stock = node.try_get("/v1/stock/MUG").await;
+        stock.is_some_and(|stock| stock["on_hand"] == 10 && stock["available"] == 6)
+    })
+    .await;
+    assert!(shop.pushes().is_empty());
+    assert!(!node.get("/v1/notices").await.to_string().contains("shortfall"));
+}
+
+// An undone link left its listing at 0, and told nobody.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_undone_link_is_a_question_again() {
+    let cluster = Cluster::start(1, |_| {}).await;
+    let node = &cluster.nodes[0];
+    let shop = start(ShopKind::WooCommerce, "MUG", 0).await;
+    say(node, "stock receive CUP 3").await.unwrap();
+    connect(node, "a", &shop, "--linking manual --opening ledger --live").await.unwrap();
+    say(node, "channel link a 1=CUP").await.unwrap();
+    shows(&shop, &[("MUG", 3)]).await;
+    say(node, "change undo last --yes").await.unwrap();
+    let unlinked = async || say(node, "channel listings a --unlinked").await.unwrap();
+    assert!(unlinked().await.contains("its link was undone"));
+    say(node, "channel unlink a 1").await.unwrap();
+    assert!(!unlinked().await.contains("its link was undone"));
+}
+
+// Shopify's sales of a product that it does not track were dropped, although other shops sell the same stock.
+#[tokio::test(flavor = "multi_thread")]
+async fn sales_of_an_untracked_listing_count() {
+    let cluster = Cluster::start(1, |_| {}).await;
+    let node = &cluster.nodes[0];
+    let shop = start(ShopKind::Shopify, "MUG", 50).await;
+    shop.set_tracked("MUG", false).unwrap();
+    say(node, "stock receive MUG 5").await.unwrap();
+    connect(node, "a", &shop, "--opening new --live").await.unwrap();
+    shop.ship(shop.sell_one("MUG", 2).unwrap()).unwrap();
+    until_true("it is shipped", async || node.get("/v1/stock/MUG").await["on_hand"] == 3).await;
+}
