@@ -41,7 +41,7 @@ impl SettingScope {
             | (
                 "channel",
                 "kind" | "location" | "sells_from" | "home" | "rate" | "shadow" | "push"
-                | "dedup_window",
+                | "dedup_window" | "edits",
             ) => Self::Cluster,
             ("node" | "listen" | "raft", _)
             | ("ingest", "max_connections" | "inbox_max" | "inbox_keep" | "min_free_disk") => {

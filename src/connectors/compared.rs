@@ -194,8 +194,8 @@ pub fn put<T>(all: &mut [T], place: usize, value: T) {
 /// The whole units in a number. A part of a unit cannot be sold.
 #[must_use]
 pub fn whole(units: f64) -> Option<i64> {
-    // Larger floats are no exact units.
-    let in_range = units.abs() <= 1e12;
+    // Larger floats are no exact units. A barcode of 14 digits must fit, so that it can be set back.
+    let in_range = units.abs() <= 1e15;
     // 5.999 999 counts as six, because sums of floats are not exact.
     in_range.then(|| format!("{:.0}", (units + 1e-6).floor()).parse().ok()).flatten()
 }

@@ -143,6 +143,11 @@ pub struct Defined {
     /// The locations whose sum it shows, the first choice for an order first. A `PUT` without this field keeps them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sells_from: Option<Vec<String>>,
+    /// The treatment of quantities that are changed in its admin: `accept`, `ask` or `overwrite`. A `PUT` without this field
+    /// keeps it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub edits: Option<OpenEnum<EditTreatment>>,
     pub home: Option<u64>,
     /// True if quantities are pushed to it.
     pub pushes: bool,
@@ -264,9 +269,45 @@ pub struct DriftDetails {
     /// The ledger's location, if it is a difference from the stock on hand in an ERP. Nothing overwrites that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub location: Option<String>,
-    /// The likely cause of such a difference, with its cure.
+    /// The likely cause of such a difference, with its cure. For a shop, the reason why its edit was not accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
+    /// The locations that a shop's listing sells from.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sells_from: Vec<String>,
+    /// The units that are available there. Accepting the drift adds its `units`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub available: Option<i64>,
+    /// Missing units that stay off sale on all channels until the decision.
+    #[serde(default)]
+    pub withheld: i64,
+}
+
+/// A choice of drifts.
+#[derive(Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct DriftFilter {
+    /// Only those of this channel.
+    pub channel: Option<String>,
+}
+
+/// A decision on the drifts of a shop.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DriftsDecision {
+    /// The id of the newest drift that you have seen. Later and changed ones stay.
+    pub through: String,
+    /// True if the shop was right.
+    pub accept: bool,
+}
+
+/// The result of a decision on the drifts of a shop.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct DecidedDrifts {
+    /// The shop's drifts that still wait for a decision.
+    pub left: usize,
+    /// The change that has the adjustments, if there are any.
+    pub change: Option<u64>,
 }
 
 /// Stock on hand of which an ERP has another quantity than the ledger, or whose count in the ERP is not taken yet.
@@ -309,4 +350,5 @@ pub struct Decided {
 
 named_enum! { BreakerStatus { Closed = "closed", HalfOpen = "half-open", Open = "open" } }
 named_enum! { DifferenceStatus { Counting = "counting", Undecided = "undecided", Overruled = "overruled" } }
+named_enum! { EditTreatment { Accept = "accept", Ask = "ask", Overwrite = "overwrite" } }
 named_enum! { DriftDecision { Accepted = "accepted", Rejected = "rejected" } }

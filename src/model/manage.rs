@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::OpenEnum;
-use crate::channels::ChannelDetails;
+use crate::channels::{ChannelDetails, EditTreatment};
 use crate::export::ExportFormat;
 use crate::orders::ClosingOutcome;
 
@@ -36,6 +36,10 @@ pub struct ChannelEdit {
     /// The locations whose sum it shows, the first choice for an order first. Without any, it sells from its `location`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sells_from: Option<Vec<String>>,
+    /// The treatment of quantities that are changed in its admin: `accept`, `ask` or `overwrite`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub edits: Option<OpenEnum<EditTreatment>>,
 }
 
 /// How long a channel is closed.

@@ -125,6 +125,22 @@ pub const CLOCKS_APART_MS: Millis = 2 * MINUTE_MS;
 pub const DRIFT_KEEP_MS: Millis = 90 * DAY_MS;
 /// Drifts that wait for a decision. Beyond it, the oldest is forgotten.
 pub const DRIFTS_MAX: usize = 10_000;
+/// An edit by more units than this, and by more than [`EDIT_FACTOR_MAX`] times the former quantity, is implausible.
+pub const EDIT_UNITS_MAX: i64 = 10_000;
+/// See [`EDIT_UNITS_MAX`].
+pub const EDIT_FACTOR_MAX: i64 = 10;
+/// Within this time after a push, an edit to one of its numbers may be another program's echo.
+pub const ECHO_WITHIN_MS: Millis = 5 * MINUTE_MS;
+/// Within this time, an edit and a receipt of the same units may be one delivery.
+pub const SAME_DELIVERY_WITHIN_MS: Millis = 12 * HOUR_MS;
+/// Equal raises of one listing that are accepted within that time. More may be a loop with another program.
+pub const EQUAL_RAISES_MAX: usize = 2;
+/// Within this time, a second edit to the same number may be the work of a program, also of a daily one.
+pub const TYPED_KEEP_MS: Millis = 26 * HOUR_MS;
+/// Edits within a minute that count as many, if the shop should have reported them and did not.
+pub const UNREPORTED_TOGETHER_MIN: usize = 3;
+/// Recent events of one kind that a listing keeps.
+pub const TRACES_MAX: usize = 8;
 /// Listings of a channel that wait to be read or pushed. Beyond it, the check for drift rests, so that sales never wait
 /// behind it.
 pub const RECONCILED_AT_ONCE_MAX: usize = 250;

@@ -1,59 +1,25 @@
-//! Stock that may be wrong: differences, feeds, changes that broke off, and locations without a shop.
+//! Stock that may be wrong: feeds, changes that broke off, and locations without a shop.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use state::Data;
 use state::changes::StockFeed;
-use state::listing::ListingKey;
-use state::sync::drift::Drift;
 
 use super::findings::Findings;
 use super::items::{named, product};
-use crate::channels::erp;
 use crate::{changes, feeds};
 use base::text::counted;
-use model::conditions::{Code, Condition};
+use model::conditions::Condition;
 
 /// The newest changes among which one that broke off is looked for.
 const CHANGES_MAX: usize = 1_000;
 
 pub(super) fn list(found: &mut Findings, data: &Data) {
-    let mut drifts: Vec<_> = data.drifts.known().entries().iter().collect();
-    drifts.sort_unstable_by_key(|(_, drift)| Reverse(drift.number));
-    let (of_erps, of_shops): (Vec<_>, _) =
-        drifts.into_iter().partition(|((key, _), _)| key.location().is_some());
-    for (code, drifts) in [(Code::Drift, of_shops), (Code::ErpDrift, of_erps)] {
-        found.add_many(
-            code,
-            drifts.len(),
-            drifts,
-            |(_, drift)| drift.number.to_string(),
-            |((key, sku), drift)| Some(difference(data, key, sku, drift)),
-        );
-    }
     for (name, known) in data.changes.feeds() {
         feed(found, name, known);
     }
     unfinished_changes(found, data);
     levels(found, data);
-}
-
-fn difference(data: &Data, key: &ListingKey, sku: &str, drift: &Drift) -> Condition {
-    let (shop, product, units) = (key.channel(), product(data, sku), drift.units);
-    let difference = format!("{} {}", units.abs(), if units > 0 { "more" } else { "fewer" });
-    let mut condition = if let Some(location) = key.location() {
-        let cause = data
-            .level(sku, location)
-            .and_then(|level| Some(erp::cause(&level, level.compared_with(shop)?)));
-        Condition::erp_drift(shop, product, units, difference, named(location))
-            .location(location)
-            .reason(cause)
-    } else {
-        Condition::drift(shop, product, units, difference)
-    };
-    condition.subject.drift = Some(drift.number.to_string());
-    condition.sku(sku).since(drift.since)
 }
 
 fn feed(found: &mut Findings, name: &str, feed: &StockFeed) {

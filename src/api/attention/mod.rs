@@ -7,11 +7,12 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `findings`, `items` | the list while it is made; its items and groups |
-//! | `oversold`, `orders`, `goods`, `letters`, `shops`, `pushes`, `servers` | the conditions that follow from the state |
+//! | `oversold`, `orders`, `drifts`, `goods`, `letters`, `shops`, `pushes`, `servers` | the conditions that follow from the state |
 //! | `local`, `faults`, `reports` | those that only one node sees; their way to the others; their stored form |
 //! | `hiding` | snoozing and dismissing |
 //! | `notify` | mail and chat |
 
+mod drifts;
 mod faults;
 pub(crate) mod findings;
 mod goods;
@@ -127,6 +128,7 @@ pub(crate) async fn make(
         let covered = traced.and_then(|()| oversold::covered(&live, data, history));
         let covered = covered.map_err(|error| Problem::internal(error.to_string()))?;
         cache.open_orders.lock().list(&mut found, data, &open);
+        drifts::list(&mut found, data);
         goods::list(&mut found, data);
         audits::conditions::list(&mut found, data, &views);
         Ok((found, covered, letters::sort(data)))

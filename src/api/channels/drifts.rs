@@ -4,19 +4,24 @@ use std::time::Duration;
 
 use axum::extract::State;
 use axum::http::HeaderMap;
-use state::command::RequestedChange;
-use state::listing::ListingKey;
+use state::command::reply::AnsweredRequest;
+use state::command::{ApiRequest, RequestedChange};
+use state::listing::{EditDoubt, ListingKey};
 use state::machine::versions::Feature;
-use state::{Command, Id};
+use state::sync::drift::{Drift, ShopDecision};
+use state::sync::edits::EditMode;
+use state::{Command, Data, Id};
 
 use super::erp;
 use crate::http::extract::{Json, Path, Query};
 use crate::http::view;
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
-use model::Named as _;
-use model::channels::{Decided, DriftDecision, DriftDetails};
+use model::channels::{
+    Decided, DecidedDrifts, DriftDecision, DriftDetails, DriftFilter, DriftsDecision, EditTreatment,
+};
 use model::page::{ListPage, Paging};
+use model::{Named as _, OpenEnum};
 
 /// How long a channel may take to be read before its drift is accepted.
 const READ_WITHIN: Duration = Duration::from_secs(20);
@@ -25,41 +30,87 @@ fn number(id: &str) -> Result<u64, Problem> {
     id.parse().map_err(|_| Problem::missing(format!("there is no drift {id:?}")))
 }
 
+pub(super) const fn treatment(mode: EditMode) -> EditTreatment {
+    match mode {
+        EditMode::Accept => EditTreatment::Accept,
+        EditMode::Ask => EditTreatment::Ask,
+        EditMode::Overwrite => EditTreatment::Overwrite,
+    }
+}
+
+pub(super) fn mode(treatment: &OpenEnum<EditTreatment>) -> Result<EditMode, Problem> {
+    match treatment.known() {
+        Some(EditTreatment::Accept) => Ok(EditMode::Accept),
+        Some(EditTreatment::Ask) => Ok(EditMode::Ask),
+        Some(EditTreatment::Overwrite) => Ok(EditMode::Overwrite),
+        None => Err(Problem::unprocessable("definition", "edits: accept, ask or overwrite")),
+    }
+}
+
+const fn doubt_in_words(doubt: EditDoubt) -> &'static str {
+    match doubt {
+        EditDoubt::Implausible => "The number is very large. It may be a barcode.",
+        EditDoubt::Partial => "The listing does not show the whole stock of one location.",
+        EditDoubt::Managed => "An ERP or a feed manages this location.",
+        EditDoubt::Received => {
+            "The same units were also received elsewhere. Accept them only as a second delivery."
+        }
+        EditDoubt::Many => "Many listings changed at once.",
+        EditDoubt::Repeated => "The number has appeared before. Another app may write it.",
+        EditDoubt::Orders => "Orders may have caused the difference.",
+    }
+}
+
+pub(crate) fn details(data: &Data, key: &ListingKey, sku: &str, drift: &Drift) -> DriftDetails {
+    let channel = key.channel();
+    let listing = data.listing(channel, &key.name(&sku.into()));
+    let sources =
+        data.channels.get(channel).zip(listing.as_ref()).map(|(known, of)| known.sources_of(of));
+    let of_erp = key.location().and_then(|location| {
+        let level = data.level(sku, location)?;
+        Some(erp::cause(&level, level.compared_with(channel)?))
+    });
+    let accepts = data.edit_mode(channel) == EditMode::Accept;
+    let doubt = drift.edits.doubt.filter(|doubt| accepts || *doubt == EditDoubt::Implausible);
+    DriftDetails {
+        id: drift.number.to_string(),
+        channel: channel.into(),
+        sku: sku.into(),
+        units: drift.units,
+        since: rfc3339(drift.since),
+        location: key.location().map(Into::into),
+        cause: of_erp.or(doubt.map(|doubt| doubt_in_words(doubt).into())),
+        sells_from: sources.unwrap_or_default().to_vec(),
+        available: sources.map(|sources| data.available_in(sku, sources)),
+        withheld: data.withheld(key, sku),
+        listing: listing.filter(|_| !key.is_first()).map(|known| known.spec.id),
+    }
+}
+
 /// Drifts without a decision, oldest first.
 ///
-/// A shop already got the ledger's quantity again. An ERP keeps its own.
+/// A shop already got the ledger's quantity again, less the withheld units. An ERP keeps its own.
 #[utoipa::path(get, path = "/v1/drifts", operation_id = "list_drifts",
-    tag = "channels", params(Paging), responses((status = 200, body = ListPage<DriftDetails>)))]
+    tag = "channels", params(Paging, DriftFilter), responses((status = 200, body = ListPage<DriftDetails>)))]
 pub(crate) async fn list(
     State(admin): State<AdminApi>,
     Query(paging): Query<Paging>,
+    Query(DriftFilter { channel }): Query<DriftFilter>,
 ) -> Result<Json<ListPage<DriftDetails>>, Problem> {
     let limit = paging.limit();
     let after = paging.cursor.as_deref().map(str::parse::<u64>).transpose();
     let after = after.map_err(|_| view::no_cursor())?.unwrap_or(0);
     let page = admin.look(move |frozen, _| {
         let known = frozen.data.drifts.known().entries().iter();
+        let known =
+            known.filter(|((key, _), _)| channel.as_ref().is_none_or(|name| name == key.channel()));
         let mut found: Vec<_> = known.filter(|(_, drift)| drift.number > after).collect();
         found.sort_unstable_by_key(|(_, drift)| drift.number);
         let more = found.len() > limit;
         found.truncate(limit);
         let next = found.last().filter(|_| more).map(|(_, drift)| drift.number.to_string());
-        let items = found.into_iter().map(|((key, sku), drift)| DriftDetails {
-            id: drift.number.to_string(),
-            channel: key.channel().to_string(),
-            sku: sku.to_string(),
-            listing: (!key.is_first())
-                .then(|| frozen.data.listing(key.channel(), &key.name(sku)))
-                .flatten()
-                .map(|known| known.spec.id),
-            units: drift.units,
-            since: rfc3339(drift.since),
-            location: key.location().map(Into::into),
-            cause: key.location().and_then(|location| {
-                let level = frozen.data.level(sku, location)?;
-                Some(erp::cause(&level, level.compared_with(key.channel())?))
-            }),
-        });
+        let items =
+            found.into_iter().map(|((key, sku), drift)| details(&frozen.data, key, sku, drift));
         Ok(ListPage { items: items.collect(), next })
     });
     page.await.map(Json)
@@ -160,4 +211,34 @@ pub(crate) async fn reject(
     headers: HeaderMap,
 ) -> Result<Json<Decided>, Problem> {
     decide(&admin, &headers, id, false).await
+}
+
+/// Accepts or rejects the drifts of a shop together, such as those of an import there.
+///
+/// The adjustments are one change, which can be undone. The listings are not read again. A drift stays if it is implausibly
+/// large, is of a kit, or if its listing has shown yet another difference. An ERP's stock is not concerned.
+#[utoipa::path(post, path = "/v1/channels/{channel}/drifts", operation_id = "decide_drifts",
+    tag = "channels", params(("channel" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    request_body = DriftsDecision,
+    responses((status = 200, body = DecidedDrifts), (status = 404, body = Problem), (status = 422, body = Problem)))]
+pub(crate) async fn decide_all(
+    State(admin): State<AdminApi>,
+    Path(channel): Path<String>,
+    headers: HeaderMap,
+    Json(DriftsDecision { through, accept }): Json<DriftsDecision>,
+) -> Result<Json<DecidedDrifts>, Problem> {
+    admin.check_channel(&channel)?;
+    let content = format!("drifts\0{channel}\0{through}\0{accept}");
+    let decision = ShopDecision { channel: channel.clone(), through: number(&through)?, accept };
+    let request = ApiRequest::Change(RequestedChange::DecideAll(decision));
+    let (index, answer) = admin.ask(&headers, content.as_bytes(), request).await?;
+    if let AnsweredRequest::Changed(Err(why)) = answer {
+        return Err(Problem::unprocessable("rejected", why));
+    }
+    admin.barrier().await?;
+    let replica = admin.read();
+    let data = replica.state().data();
+    let change = data.changes.known().contains_key(&index).then_some(index);
+    Ok(Json(DecidedDrifts { left: data.drifts.of_shop(&channel).count(), change }))
 }

@@ -89,11 +89,13 @@ pub(crate) async fn edit(
         return Err(wrong("fetches: the config file of this node names no api for it".into()));
     }
     locations::check_sum(&admin, edit.sells_from.as_deref().unwrap_or_default()).await?;
+    let edits = edit.edits.as_ref().map(channels::drifts::mode).transpose()?;
     redefine(&admin, &name, |known| {
         if let Some(sum) = &edit.sells_from {
             known.sells_from.clone_from(sum);
         }
         known.rate_milli = rate.unwrap_or(known.rate_milli);
+        known.edits = edits.unwrap_or(known.edits);
         known.burst = edit.burst.unwrap_or(known.burst);
         known.per_day = edit.per_day.unwrap_or(known.per_day);
         known.home = edit.home.or_else(|| known.home.filter(|_| !edit.no_home));

@@ -42,7 +42,7 @@ pub(crate) const ROUTES: &[Route] = routes! {
         pushes::pause, pushes::resume, manage::add, manage::edit, manage::close, manage::open,
         pushes::shadow, pushes::push, pushes::reconcile, pushes::switch, erp::count, drifts::accept,
         drifts::reject, allocation::put_policies, allocation::rebalance, allocation::remove,
-        catalogue::answer_backorders;
+        drifts::decide_all, catalogue::answer_backorders;
 };
 
 /// Most settings of one channel.
@@ -124,8 +124,10 @@ fn to_api(d: Definition) -> Defined {
         shadow,
         settings,
         sells_from,
+        edits,
     } = d;
     Defined {
+        edits: Some(drifts::treatment(edits).into()),
         sells_from: Some(sells_from),
         kind,
         location,
@@ -142,7 +144,7 @@ fn to_api(d: Definition) -> Defined {
     }
 }
 
-fn to_state(d: Defined) -> Definition {
+fn to_state(d: Defined) -> Result<Definition, Problem> {
     let compares = ChannelKind::named(&d.kind).is_some_and(|kind| kind.compares(d.pushes));
     let Defined {
         kind,
@@ -158,8 +160,10 @@ fn to_state(d: Defined) -> Definition {
         shadow,
         settings,
         sells_from,
+        edits,
     } = d;
-    Definition {
+    Ok(Definition {
+        edits: edits.as_ref().map(drifts::mode).transpose()?.unwrap_or_default(),
         sells_from: sells_from.unwrap_or_default(),
         kind,
         location,
@@ -173,7 +177,7 @@ fn to_state(d: Defined) -> Definition {
         compares,
         shadow,
         settings,
-    }
+    })
 }
 
 pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<ChannelDetails> {
@@ -315,15 +319,15 @@ pub(super) async fn put(
         return Err(Problem::unprocessable("name", CHANNEL_NAME_RULE));
     }
     let mut defined = read_definition(&body)?;
-    let known =
-        admin.read().state().data().channels.get(&name).map(|of| of.definition.sells_from.clone());
+    let known = admin.read().state().data().channels.get(&name).map(|of| of.definition.clone());
+    defined.edits = defined.edits.or(known.as_ref().map(|of| drifts::treatment(of.edits).into()));
     match &defined.sells_from {
-        None => defined.sells_from = known,
+        None => defined.sells_from = known.map(|of| of.sells_from),
         Some(sum) => locations::check_sum(&admin, sum).await?,
     }
     let has_adapter = admin.config.channel(&name).is_some_and(|channel| channel.api.is_some());
     check(&defined, has_adapter).map_err(|why| Problem::unprocessable("definition", why))?;
-    let definition = to_state(defined);
+    let definition = to_state(defined)?;
     let command = Command::PutChannel { name, definition: definition.clone() };
     admin.change(&command).await?;
     Ok(Json(to_api(definition)))

@@ -1,12 +1,13 @@
 //! `stockraft drift …`
 
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 
 use crate::cli::ask::{ask, ask_all};
-use crate::cli::output::{show, table};
+use crate::cli::import::change::Consent;
+use crate::cli::output::{Rows, cell, show, table};
 use crate::cli::{CommandError, NodeAddress};
 use client::ApiCall;
-use model::channels::{Decided, DriftDetails};
+use model::channels::{Decided, DecidedDrifts, DriftDetails, DriftFilter, DriftsDecision};
 
 #[derive(Subcommand)]
 pub(crate) enum DriftCommand {
@@ -17,39 +18,89 @@ pub(crate) enum DriftCommand {
         target: NodeAddress,
     },
     /// Accepts a drift: the channel was right. It is read again, and the ledger's stock is adjusted.
-    #[command(after_help = "Example:\n  stockraft drift accept 17")]
-    Accept {
-        /// The id of the drift.
-        id: String,
-        #[command(flatten)]
-        target: NodeAddress,
-    },
+    #[command(
+        after_help = "Example:\n  stockraft drift accept 17\n  stockraft drift accept --channel woo"
+    )]
+    Accept(DecisionArgs),
     /// Rejects a drift: the ledger is right, and nothing is moved.
-    #[command(after_help = "Example:\n  stockraft drift reject 17")]
-    Reject {
-        /// The id of the drift.
-        id: String,
-        #[command(flatten)]
-        target: NodeAddress,
-    },
+    #[command(
+        after_help = "Example:\n  stockraft drift reject 17\n  stockraft drift reject --channel woo"
+    )]
+    Reject(DecisionArgs),
+}
+
+#[derive(Args)]
+pub(crate) struct DecisionArgs {
+    /// The id of the drift.
+    #[arg(required_unless_present = "channel", conflicts_with_all = ["channel", "dry_run"])]
+    id: Option<String>,
+    /// Instead: all drifts of this shop, after a preview.
+    #[arg(long)]
+    channel: Option<String>,
+    #[command(flatten)]
+    consent: Consent,
+    #[command(flatten)]
+    target: NodeAddress,
 }
 
 pub(crate) async fn run(command: DriftCommand) -> Result<(), CommandError> {
-    let (id, what, target) = match command {
+    let (args, accept) = match command {
         DriftCommand::List { target } => {
             let drifts = ask_all::<DriftDetails>(&target, ApiCall::get(&["v1", "drifts"])).await?;
             show(&target, &drifts, |drifts| {
-                if drifts.items.iter().all(|drift| drift.cause.is_none()) {
-                    return table!(&drifts.items, [id, channel, sku, units, since]);
+                let mut rows = table!(&drifts.items, [id, channel, sku, units, since]);
+                add_column(&mut rows, "location", drifts.items.iter().map(|of| location(of)));
+                if drifts.items.iter().any(|drift| drift.cause.is_some()) {
+                    add_column(&mut rows, "cause", drifts.items.iter().map(|of| cell(&of.cause)));
                 }
-                table!(&drifts.items, [id, channel, sku, units, since, location, cause])
+                rows
             });
             return Ok(());
         }
-        DriftCommand::Accept { id, target } => (id, "accept", target),
-        DriftCommand::Reject { id, target } => (id, "reject", target),
+        DriftCommand::Accept(args) => (args, true),
+        DriftCommand::Reject(args) => (args, false),
     };
-    let decided = ask::<Decided>(&target, ApiCall::post(&["v1", "drifts", &id, what])).await?;
-    show(&target, &decided, |decided| table!([decided], [id, status]));
+    let Some(id) = &args.id else { return decide_all(&args, accept).await };
+    let call = ApiCall::post(&["v1", "drifts", id, if accept { "accept" } else { "reject" }]);
+    let decided = ask::<Decided>(&args.target, call).await?;
+    show(&args.target, &decided, |decided| table!([decided], [id, status]));
+    Ok(())
+}
+
+fn location(drift: &DriftDetails) -> String {
+    cell(&drift.location.clone().unwrap_or_else(|| drift.sells_from.join(",")))
+}
+
+fn add_column(rows: &mut Rows, heading: &str, cells: impl Iterator<Item = String>) {
+    for (row, cell) in rows.iter_mut().zip(std::iter::once(heading.into()).chain(cells)) {
+        row.push(cell);
+    }
+}
+
+async fn decide_all(args: &DecisionArgs, accept: bool) -> Result<(), CommandError> {
+    let (DecisionArgs { consent, target, .. }, channel) =
+        (args, args.channel.as_deref().unwrap_or_default());
+    let call =
+        ApiCall::get(&["v1", "drifts"]).query(&DriftFilter { channel: Some(channel.into()) });
+    let drifts = ask_all::<DriftDetails>(target, call).await?;
+    let own = drifts.items.iter().filter(|of| of.channel == channel && of.location.is_none());
+    let Some(newest) = own.clone().next_back() else {
+        let why = format!("no listing of {channel:?} has a drift: see `stockraft drift list`");
+        return Err(CommandError::Operation(why));
+    };
+    let mut preview = table!(own.clone(), [id, sku, units, available]);
+    let after =
+        own.clone().map(|of| cell(&of.available.map(|units| units.saturating_add(of.units))));
+    add_column(&mut preview, "if_accepted", after);
+    add_column(&mut preview, "location", own.map(|of| location(of)));
+    if consent.dry_run {
+        show(target, &drifts, |_| preview);
+        return Ok(());
+    }
+    consent.require(&preview, if accept { "Accept them all?" } else { "Reject them all?" })?;
+    let decision = DriftsDecision { through: newest.id.clone(), accept };
+    let call = ApiCall::post(&["v1", "channels", channel, "drifts"]).body(&decision);
+    let decided = ask::<DecidedDrifts>(target, call).await?;
+    show(target, &decided, |decided| table!([decided], [change, left]));
     Ok(())
 }

@@ -14,7 +14,7 @@ use crate::cli::{CommandError, NodeAddress, channel, one_of};
 use base::terminal::say_error;
 use client::{Answer, ApiCall, ClientError};
 use model::OpenEnum;
-use model::channels::ChannelDetails;
+use model::channels::{ChannelDetails, EditTreatment};
 use model::manage::{ChannelEdit, ChannelRemoval, CloseRequest, MissingChannels, RemovalProgress};
 use model::orders::{ClosingOutcome, OrderSummary};
 use node::leader::chores::missing_channel_hint;
@@ -55,6 +55,9 @@ pub(crate) struct SetArgs {
     /// The locations whose sum it shows, such as main,north. An order takes the first one that can ship all of it.
     #[arg(long, group = "settings", value_name = "LOCATIONS")]
     sells_from: Option<String>,
+    /// The treatment of quantities that are changed in its admin: recorded as movements, held for a decision, or set back.
+    #[arg(long, group = "settings", value_parser = one_of::<EditTreatment>())]
+    edits: Option<OpenEnum<EditTreatment>>,
     #[command(flatten)]
     target: NodeAddress,
 }
@@ -134,6 +137,7 @@ pub(crate) async fn set(args: SetArgs) -> Result<(), CommandError> {
         no_home,
         dedup_window,
         fetches,
+        edits,
         sells_from,
         target,
     } = args;
@@ -149,6 +153,7 @@ pub(crate) async fn set(args: SetArgs) -> Result<(), CommandError> {
         no_home,
         dedup_window_ms,
         fetches,
+        edits,
         sells_from,
     };
     let call = ApiCall::post(&["v1", "channels", &channel, "settings"]).body(&edit);
@@ -168,6 +173,9 @@ pub(crate) async fn set(args: SetArgs) -> Result<(), CommandError> {
         );
         let sources = ["sells_from".into(), cell(&of.definition.sources().join(","))];
         rows.iter_mut().zip(sources).for_each(|(row, sources)| row.push(sources));
+        rows.iter_mut()
+            .zip(table!([of], [definition.edits]))
+            .for_each(|(row, edits)| row.extend(edits));
         rows
     });
     changed

@@ -11,6 +11,7 @@ use channels::signature::Scheme;
 use channels::site::Sites;
 use serde::Deserialize;
 use state::limits::{DEDUP_WINDOW_MAX_MS, MINUTE_MS, NAME_LEN_MAX};
+use state::sync::edits::EditMode;
 
 use super::api::ApiConfig;
 use super::secret::Secret;
@@ -45,6 +46,9 @@ pub struct ChannelConfig {
     /// Several locations instead: it shows their sum, and an order takes the first one that can ship all of it.
     #[serde(default)]
     pub sells_from: Vec<String>,
+    /// The treatment of quantities that are changed in its admin.
+    #[serde(default)]
+    pub edits: EditMode,
     /// The address and credentials of its API. Without them nothing is pushed, fetched or polled.
     pub api: Option<ApiConfig>,
     /// True if quantities are pushed to the channel. With false, it only sends orders. By default all new channels get
@@ -183,6 +187,7 @@ impl ChannelConfig {
             shadow: self.shadow,
             settings,
             sells_from: self.sells_from.clone(),
+            edits: self.edits,
         }
     }
 

@@ -137,8 +137,12 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
             let units = item.units.unwrap_or_default();
             let side = if item.location.is_some() { "ERP" } else { "shop" };
             let accept = format!("The {side} is right: book {}{}", if units > 0 { "+" } else { "" }, grouped(units));
-            vec![action(&accept, "difference", &[drift, yes]), action("The stock is right", "difference", &[drift, no]), goods]
+            let always = Button { is_action: true, ..link("Accept future edits", "channels/edits", &[channel, ("set.edits", "accept")]) };
+            let always = item.parameters.contains_key("overwritten").then_some(always);
+            [action(&accept, "difference", &[drift, yes]), action("The stock is right", "difference", &[drift, no])]
+                .into_iter().chain(always).chain([goods]).collect()
         }
+        Action::DecideDrifts => vec![link("Review the edits", "channels/edits", &[channel])],
         Action::DecideFeed => {
             let since = ("since", item.since.as_deref().unwrap_or_default());
             vec![action("Book the file", "feed", &[feed, since, yes]), action("Drop it", "feed", &[feed, since, no])]

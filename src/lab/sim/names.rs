@@ -42,6 +42,7 @@ pub(super) const fn of_command(command: &Command) -> &'static str {
         Command::Reconcile { .. } => "command reconcile",
         Command::Decide { accept: true, .. } => "command accept drift",
         Command::Decide { accept: false, .. } => "command reject drift",
+        Command::DecideAll(_) => "command decide drifts",
         Command::ReportVersion { .. } => "command report version",
         Command::UseVersion(_) => "command use version",
         Command::PutPlaces { .. } => "command put places",

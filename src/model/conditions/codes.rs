@@ -205,9 +205,15 @@ codes! {
     DeadLetters = dead_letters(channel, messages): NotBooked, Critical, Redrive,
         "{messages:message} of {channel} could not be booked, so sales may be missing from the stock.",
         "Remove the cause. Then try again.";
-    Drift = drift(channel, product, units, difference): Difference, Warning, DecideDrift,
-        "{channel} showed {difference} of {product} than its orders explain. Somebody may have edited it there.",
-        "Say which side is right. Until then, the stock stays as it is.";
+    Drift = drift(channel, product, units, difference, sells_from, overwritten): Difference, Warning, DecideDrift,
+        "{channel} showed {difference} of {product}< at {sells_from}> than its orders explain. Somebody may have edited it there.",
+        "Say which side is right. Until then, the stock stays as it is.< If you change stock in the admin of {overwritten}, let it accept edits.>";
+    DriftWithheld = drift_withheld(channel, product, units, difference, sells_from): Difference, Warning, DecideDrift,
+        "{channel} showed {difference} of {product}< at {sells_from}> than its orders explain. Somebody may have edited it there.",
+        "Say which side is right. Until then, no shop sells these units.";
+    ManyDrifts = many_drifts(channel, count, products, withheld): Difference, Warning, DecideDrifts,
+        "{count:listing} changed in {channel} without an order: {products}.",
+        "Review them, and accept or reject them together.< Until then, no shop sells the missing {withheld:unit}.>";
     ErpDrift = erp_drift(channel, product, units, difference, location): Difference, Warning, DecideDrift,
         "{channel} has {difference} of {product} at {location} than the stock here.",
         "Say which side is right. Until then, both keep their numbers.";

@@ -378,6 +378,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         facts: Vec<CatalogueFact>,
     ) -> Result<(), AcceptError> {
         progress.serial += 1;
+        let facts: Vec<_> = facts.into_iter().map(Fact::Catalogue).collect();
         self.keep_catalogue_facts(&format!("catalogue:{}", progress.serial), facts).await
     }
 
@@ -385,11 +386,11 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     pub(super) async fn keep_catalogue_facts(
         &self,
         name: &str,
-        facts: Vec<CatalogueFact>,
+        facts: Vec<Fact>,
     ) -> Result<(), AcceptError> {
         let now = (self.clock)();
         let id = Some(format!("{name}:{}:{now}", self.node));
-        let facts = Understood::Facts(facts.into_iter().map(Fact::Catalogue).collect());
+        let facts = Understood::Facts(facts);
         let parsed = Parsed { id, ..Parsed::new("poll/catalogue", facts) };
         match deliver(&Router::default(), &self.channel.name, parsed, &[], now) {
             WebhookAction::Delivery(delivery, _) => self.intake.keep(*delivery).await,

@@ -1,8 +1,8 @@
 //! Polls the products that changed, so that no listing depends on a webhook, and searches for the successors of deleted
 //! listings.
 //!
-//! Each sale and each push changes a product's time too. So a new quantity alone is no news, and most polls overlap by
-//! seconds only. Their start follows the channel's clock: each product proves that this clock has reached its time. Now and
+//! Each sale and each push changes a product's time too. So a quantity is news only if it may be an edit, and most polls
+//! overlap by seconds only. Their start follows the channel's clock: each product proves that this clock has reached its time. Now and
 //! then a *wide* poll overlaps by the whole `poll.overlap`, for changes that were listed late. The cluster keeps the start
 //! of the last wide poll, from which the next node or process goes on.
 
@@ -12,11 +12,13 @@ use std::time::Duration;
 use base::Backoff;
 use channels::catalogue::{ChangedProducts, ProductOutline};
 use state::channel::connections::Stage;
+use state::command::Fact;
 use state::limits::{DAY_MS, WANTED_LISTINGS_MAX};
 use state::links::catalogue::{
     CatalogueEntry, CatalogueFact, CatalogueRequest, ChannelCatalogue, EntrySet, Presence, Product,
 };
 use state::machine::versions::Feature;
+use state::sync::edits::EditMode;
 use state::{Command, Key, Millis, State};
 use tokio::time::Instant;
 
@@ -63,6 +65,8 @@ struct ProductPolls {
     /// Polls in a row that were given up.
     failures: u32,
     serial: u64,
+    /// The last check for drift that a poll has followed.
+    reconciled: Millis,
 }
 
 impl ProductPolls {
@@ -78,6 +82,7 @@ impl ProductPolls {
             behind_ms: 0,
             failures: 0,
             serial: 0,
+            reconciled: 0,
         }
     }
 
@@ -137,6 +142,30 @@ fn is_known(state: &State, channel: &str, outline: &ProductOutline) -> bool {
     })
 }
 
+/// The quantities that may be edits or first counts, as webhooks would report them. Their listings are then read.
+fn edited_quantities(state: &State, channel: &str, products: &[Product]) -> Vec<Fact> {
+    let data = state.data();
+    let takes_edits = data.edit_mode(channel) != EditMode::Overwrite;
+    let mut facts = Vec::new();
+    for Product { version, items, .. } in products {
+        for (item, quantity) in items.iter().filter_map(|item| Some((item, item.quantity?))) {
+            let listings = data.linked_listings(channel, &item.spec);
+            // The quantity is a sum over all places.
+            let [(name, listing)] = listings.as_slice() else { continue };
+            let stock = data.stock.get(state::listing::sku_of(name));
+            let is_new = listing.uncounted || stock.is_some_and(|stock| stock.is_blank());
+            let differs = listing.expected() != Some(quantity + listing.set_aside)
+                || listing.unexplained.edits().next().is_some();
+            let is_reported = listing.reported == Some((quantity, *version));
+            if (takes_edits || is_new) && differs && !is_reported && item.places.len() <= 1 {
+                let (listing, version) = (item.spec.id.clone(), *version);
+                facts.push(Fact::Shown { listing, sku: None, location: None, quantity, version });
+            }
+        }
+    }
+    facts
+}
+
 /// The cluster has the changes before this time.
 fn known_until(known: &ChannelCatalogue) -> Millis {
     known.polled.max(known.read.unwrap_or(0))
@@ -166,6 +195,15 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 ProductPolls::new(every.unwrap_or_default().saturating_sub(age))
             });
             self.seek_successors(polls, &known, every.is_some()).await;
+            // A check for drift may find edits first. Without a report, several of them look like a restore.
+            let reconciled = self.reconciled();
+            if std::mem::replace(&mut polls.reconciled, reconciled) < reconciled
+                && polls.round.is_none()
+                && polls.failures == 0
+                && self.cluster.look(|state| state.data().edit_mode(name)) == EditMode::Accept
+            {
+                polls.due = Instant::now();
+            }
             if let Some(every) = every.filter(|_| polls.due <= Instant::now()) {
                 self.poll_products_page(polls, &known, every).await;
             }
@@ -279,6 +317,9 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let newest = products.clone().map(|of| of.version).filter(|at| *at <= latest).max();
         let ids = products.flat_map(|of| &of.items).map(|item| item.spec.id.as_str());
         let ids: String = ids.chain(changes.outlines.iter().map(|of| of.id.as_str())).collect();
+        let edited =
+            self.cluster.look(|state| edited_quantities(state, name, &changes.page.products));
+        self.note_facts(polls, edited).await?;
         let parts =
             self.cluster.look(|state| news(state, name, polls.sort_out(state, name, changes)));
         for products in parts {
@@ -331,6 +372,15 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         &self,
         polls: &mut ProductPolls,
         facts: Vec<CatalogueFact>,
+    ) -> Result<(), PollPause> {
+        let facts = facts.into_iter().map(Fact::Catalogue).collect();
+        self.note_facts(polls, facts).await
+    }
+
+    async fn note_facts(
+        &self,
+        polls: &mut ProductPolls,
+        facts: Vec<Fact>,
     ) -> Result<(), PollPause> {
         if !facts.is_empty() {
             polls.serial += 1;

@@ -83,7 +83,7 @@ pub struct Other {
     /// Units that are missing there and count as sold, although their order has not arrived. Of a listing that shows a
     /// sum, only those count here and in `held` that would be drawn from the location.
     pub missing: i64,
-    /// Units that its channel holds.
+    /// Units that its channel holds, and those that are [withheld](Data::withheld) for its drift.
     pub held: i64,
 }
 
@@ -347,8 +347,8 @@ impl Data {
         } else {
             let unsold = self
                 .saleable_less(sku, channel, sources, |part, at| self.gone_at(part, at, exposures));
-            let overwritten = listing.unexplained.overwritten();
-            (self.saleable(sku, channel, sources).max(0), unsold.saturating_sub(overwritten))
+            let own = listing.carried() - listing.unexplained.overwritten();
+            (self.saleable(sku, channel, sources).max(0), unsold.saturating_add(own))
         };
         let leaves = listing.leaves
             || known.leaving.is_some()
@@ -540,8 +540,10 @@ impl Data {
                 };
                 let listing = listing.get();
                 let sources = known.sources_of(&listing);
-                let mut gone =
-                    [listing.held(), listing.missing() - listing.unexplained.overwritten()];
+                let mut gone = [
+                    listing.held() + self.withheld(&key, &holder),
+                    listing.missing() - listing.unexplained.overwritten(),
+                ];
                 if gone != [0, 0] && self.is_on_trial(key.channel()) {
                     gone = [0, 0];
                 }

@@ -10,9 +10,11 @@ use crate::allocation::shares::{have_same_locations, targets_in};
 use crate::allocation::sums::fitted;
 use crate::allocation::{Exposures, Mode, RaiseLimit, policy_of};
 use crate::command::ListingSpec;
+use crate::limits::LISTED_WITHIN_MS;
 use crate::links::catalogue::{CatalogueItem, LinkState, Presence, Tracking};
 use crate::links::names::NameSource;
 use crate::listing::{Listing, ListingKey, Suspect};
+use crate::sync::edits::EditMode;
 use crate::{Data, Id, Millis, State};
 
 /// A split kit or component may lack room for its share: in a sum, or beside a related SKU that is not split. It is then right with
@@ -136,15 +138,19 @@ impl Data {
     }
 
     /// Returns true if units of a SKU are held back until the next poll, by a reading or a push within `times`. That is
-    /// usual after a cancellation that the channel does not restock.
+    /// usual after a cancellation that the channel does not restock, and after an edit that is being judged.
     #[must_use]
     pub fn awaits_poll(&self, sku: &str, times: &RangeInclusive<Millis>) -> bool {
+        let judged = times.start().saturating_sub(LISTED_WITHIN_MS)..=*times.end();
         self.kits.related(sku).into_iter().any(|sku| {
             let mut listings =
                 self.stock.get(sku.as_str()).into_iter().flat_map(|of| of.listings.iter());
-            listings.any(|(_, listing)| {
+            listings.any(|(key, listing)| {
+                let takes_edits = self.edit_mode(key.channel()) != EditMode::Overwrite;
                 let mut found = listing.unexplained.found().iter();
                 found.any(|of| of.suspect == Suspect::Hidden && times.contains(&of.since))
+                    || takes_edits
+                        && listing.unexplained.edits().any(|of| judged.contains(&of.since))
             })
         })
     }

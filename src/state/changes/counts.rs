@@ -53,7 +53,7 @@ pub fn is_count(movement: &Movement) -> bool {
 }
 
 impl Data {
-    fn feed_of(&self, change: u64) -> Option<&String> {
+    pub(crate) fn feed_of(&self, change: u64) -> Option<&String> {
         self.changes.known.get(&change)?.header.feed.as_ref()
     }
 

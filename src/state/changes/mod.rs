@@ -7,6 +7,7 @@
 //! | --- | --- |
 //! | `counts` | counted levels, and their undo |
 //! | `receipts` | goods that are expected and have arrived under a reference |
+//! | `edits` | edits in shops |
 //! | `listings` | mappings |
 //! | `skus` | texts of SKUs, and kits |
 //! | `live` | going live, and the quantities from before |
@@ -16,6 +17,7 @@
 
 mod before_0_4;
 mod counts;
+mod edits;
 mod feeds;
 mod listings;
 mod live;
@@ -374,6 +376,11 @@ impl State {
             (change.header.rows, change.through, change.refused) = (header.rows, 0, 0);
             return id;
         }
+        self.begin_new(work, header)
+    }
+
+    fn begin_new(&mut self, work: &mut Work, header: ChangeHeader) -> u64 {
+        let changes = &mut self.data.changes;
         if changes.known.len() >= CHANGES_MAX
             && let Some(oldest) =
                 changes.oldest(|change| change.undo.is_none() || change.pieces == 0)

@@ -31,6 +31,7 @@ use crate::command::origin::Lane;
 use crate::erp::ErpChannel;
 use crate::limits::{self, DAY_MS};
 use crate::listing::{Class, Listing};
+use crate::sync::edits::{EditMode, RecentEdits};
 use crate::sync::writers::SecondWriter;
 use crate::{Millis, NodeId};
 
@@ -70,6 +71,9 @@ pub struct Definition {
     /// The locations whose [sum](crate::allocation::sums) it shows, the first choice for an order first.
     #[serde(with = "formats::since_3")]
     pub sells_from: Vec<String>,
+    /// The treatment of quantities that are changed in its admin.
+    #[serde(with = "formats::since_4")]
+    pub edits: EditMode,
 }
 
 impl Definition {
@@ -90,6 +94,7 @@ impl Definition {
             shadow: false,
             settings: BTreeMap::new(),
             sells_from: Vec::new(),
+            edits: EditMode::Overwrite,
         }
     }
 
@@ -212,6 +217,9 @@ pub struct Channel {
     /// Signs of another program that writes its quantities.
     #[serde(with = "formats::since_3")]
     pub second_writer: SecondWriter,
+    /// Its newest edits.
+    #[serde(with = "formats::since_4")]
+    pub edits: RecentEdits,
     /// The state that only an ERP has.
     #[serde(with = "formats::since_3")]
     pub erp: ErpChannel,
@@ -295,6 +303,7 @@ impl Channel {
             pushed: None,
             places: Places::default(),
             second_writer: SecondWriter::default(),
+            edits: RecentEdits::default(),
             erp: ErpChannel::default(),
             closed: None,
         }

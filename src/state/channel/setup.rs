@@ -76,7 +76,7 @@ impl State {
         }
         if let Some(channel) = self.data.channels.get_mut(name) {
             let how = |known: &Definition| {
-                (known.pushes, known.shadow, known.compares, known.shows_on_hand())
+                (known.pushes, known.shadow, known.compares, known.shows_on_hand(), known.edits)
             };
             let differs = how(&channel.definition) != how(&definition)
                 || channel.definition.sells_from != definition.sells_from;

@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::{Command, ListingSpec};
+use crate::sync::drift::ShopDecision;
 
 /// A change that can be requested under an idempotency key: the command of the same name. It is a type of its own,
 /// because a command that contains any command could be nested without end.
@@ -42,6 +43,9 @@ pub enum RequestedChange {
         /// True if the channel was right.
         accept: bool,
     },
+    /// A person decides on the drifts of a shop.
+    #[serde(rename = "since 4: DecideAll")]
+    DecideAll(ShopDecision),
 }
 
 impl From<RequestedChange> for Command {
@@ -52,6 +56,7 @@ impl From<RequestedChange> for Command {
             RequestedChange::Resume(channel) => Self::Resume { channel, owner: false },
             RequestedChange::Push { channel, sku } => Self::PushNow { channel, sku },
             RequestedChange::Rebalance(skus) => Self::Rebalance(skus),
+            RequestedChange::DecideAll(decision) => Self::DecideAll(decision),
             RequestedChange::Noted => Self::Tick,
             RequestedChange::Reconcile(channel) => Self::Reconcile { channel, unknown_for: 0 },
             RequestedChange::Decide { drift, accept } => Self::Decide { drift, accept },

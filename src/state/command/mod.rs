@@ -324,6 +324,9 @@ pub enum Command {
     /// An invitation, a removal, or a step of a rotation: see [`trust`](crate::machine::trust).
     #[serde(rename = "since 4: Trust")]
     Trust(TrustEvent),
+    /// Records a person's decision on the drifts of a shop.
+    #[serde(rename = "since 4: DecideAll")]
+    DecideAll(crate::sync::drift::ShopDecision),
 }
 
 /// A dead letter by its log index and number, and the facts to apply now; `None` forgets the letter.

@@ -334,10 +334,7 @@ impl State {
                 continue;
             }
             let place = (key, sku.as_str().into());
-            let expected = self.change_listing(&place, |known| known.tell(quantity, version));
-            if expected == Some(false) {
-                work.touch(&place.1, None);
-            }
+            self.note_reported(work, &place, quantity, version);
         }
     }
 

@@ -26,6 +26,7 @@
 //! | `key` | tells several listings of a SKU on one channel apart |
 //! | `reading` | applies readings, and the sales that explain them |
 //! | `unexplained` | differences that no order has explained yet |
+//! | `edit`, `traces` | the size of an edit; recent events that tell it from an echo |
 //! | `leeway` | differences that orders may have caused, and will never explain |
 //! | `unsure` | sales that may not have lowered the listing |
 //! | `unseen` | takes back sales that were made at another place |
@@ -35,11 +36,13 @@
 //! | `due` | lists of listings that wait, by time |
 
 mod due;
+mod edit;
 mod key;
 mod leeway;
 mod reading;
 mod refused;
 mod stale;
+mod traces;
 mod unexplained;
 mod unseen;
 mod unsure;
@@ -56,12 +59,16 @@ use crate::{Millis, Stamp, limits};
 
 pub use due::DueListings;
 pub(crate) use due::{Place, place_of};
+pub(crate) use edit::Edit;
+pub use edit::{EditDoubt, EditMarks};
 pub use key::{ListingKey, sku_of};
 pub use leeway::ListingLeeway;
 pub(crate) use leeway::UNKNOWN_UNITS_MAX;
 pub use reading::Open;
 pub(crate) use reading::ReadingTerms;
 pub use stale::{Class, Stale};
+pub use traces::ListingTraces;
+pub(crate) use traces::{AcceptedEdit, Trace};
 pub use unexplained::{Difference, Suspect, Unexplained};
 pub use unseen::UnseenSales;
 pub use unsure::UnsureSales;
@@ -149,6 +156,9 @@ pub struct Listing {
     /// Differences that would be no evidence of an edit.
     #[serde(with = "formats::since_4")]
     pub leeway: ListingLeeway,
+    /// Recent events by which edits are judged.
+    #[serde(with = "formats::since_4")]
+    pub traces: ListingTraces,
 }
 
 /// A push that was committed and has no outcome yet.
@@ -268,7 +278,7 @@ impl Listing {
 
     /// Applies what is due by time alone: the reading after an unanswered push, and the end of unexplained units.
     /// Returns the units that no order explained in time.
-    pub(crate) fn wake(&mut self, now: Millis) -> i64 {
+    pub(crate) fn wake(&mut self, now: Millis) -> Edit {
         self.must_read |= self.unanswered.is_some_and(|push| push.until <= now);
         self.end_pause(now);
         self.unexplained.expire(now)

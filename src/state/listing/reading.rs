@@ -124,8 +124,7 @@ impl Listing {
             self.unexplained.doubt(unsure, now);
             let found = quantity - quantity.clamp(least - unsure, most);
             if let Some((_, pushed)) = self.confirmed.filter(|_| found > 0) {
-                // Somebody who changed the listing before the push has changed it again: the surplus is the same units.
-                self.unexplained.forget_surplus(pushed);
+                self.forget_repeated(found, quantity, pushed, terms);
             }
             self.note_difference(found, quantity, terms, now);
             if terms.is_wary {
@@ -154,6 +153,17 @@ impl Listing {
         // A raise that was applied cannot be applied again. A lowering is not certain, because it can look like a sale.
         let is_raised = push.is_some_and(|push| push.quantity == quantity && quantity > push.from);
         self.unanswered.take_if(|_| is_raised);
+    }
+
+    /// Drops a surplus that a push has set back, if somebody has made the same edit again.
+    fn forget_repeated(&mut self, found: i64, quantity: i64, pushed: Millis, terms: ReadingTerms) {
+        if terms.late_by.is_none() {
+            return self.unexplained.forget_surplus(pushed);
+        }
+        self.unexplained.forget_edits(|known| {
+            let is_same = known.units == found || known.marks.typed == Some(quantity);
+            is_same && known.units > 0 && known.since <= pushed && !known.marks.is_carried
+        });
     }
 
     /// Records the units that a reading of `quantity` found beyond all expectations.

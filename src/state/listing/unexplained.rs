@@ -4,6 +4,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use super::{Edit, EditDoubt, EditMarks};
 use crate::{Millis, limits};
 
 /// Differences that readings found, oldest first. Each waits for orders to explain it.
@@ -26,6 +27,9 @@ pub struct Difference {
     /// What else is known about them.
     #[serde(with = "formats::since_3")]
     pub suspect: Suspect,
+    /// The facts that matter if they are an edit.
+    #[serde(with = "formats::since_4")]
+    pub marks: EditMarks,
 }
 
 /// The likely cause of missing units.
@@ -70,9 +74,23 @@ impl Unexplained {
         written.map(|found| -found.units).sum()
     }
 
+    /// The differences that are edits unless an order explains them.
+    pub fn edits(&self) -> impl Iterator<Item = &Difference> {
+        self.0.iter().filter(|found| found.may_be_drift())
+    }
+
+    pub(crate) fn edits_mut(&mut self) -> impl Iterator<Item = &mut Difference> {
+        self.0.iter_mut().filter(|found| found.may_be_drift())
+    }
+
+    /// Drops some of these differences, because they are known already.
+    pub(crate) fn forget_edits(&mut self, is_meant: impl Fn(&Difference) -> bool) {
+        self.0.retain(|found| !found.may_be_drift() || !is_meant(found));
+    }
+
     /// The units that become a drift unless an order explains them: a surplus, or missing ones below zero.
     pub(crate) fn drifting(&self) -> i64 {
-        self.0.iter().filter(|found| found.may_be_drift()).map(|found| found.units).sum()
+        self.edits().map(|found| found.units).sum()
     }
 
     /// Returns true if a difference with the sign of `units` can still become a drift.
@@ -144,7 +162,14 @@ impl Unexplained {
     fn hide(&mut self, units: i64, since: Millis, patience: Millis, is_doubtful: bool) {
         if units > 0 {
             let (units, until, suspect) = (-units, since + patience, Suspect::Hidden);
-            self.add(Difference { units, since, until, is_doubtful, is_late: false, suspect });
+            self.add(Difference {
+                units,
+                since,
+                until,
+                is_doubtful,
+                suspect,
+                ..Difference::default()
+            });
         }
     }
 
@@ -218,7 +243,7 @@ impl Unexplained {
 
     /// Ends the differences found up to a time from before which the channel has listed all orders. Returns the units
     /// that are a drift, or `None` if no difference ended.
-    pub(crate) fn listed(&mut self, through: Millis) -> Option<i64> {
+    pub(crate) fn listed(&mut self, through: Millis) -> Option<Edit> {
         self.end(|found| found.since <= through)
     }
 
@@ -228,16 +253,14 @@ impl Unexplained {
     }
 
     /// Ends the differences that have waited long enough. Returns the units that are a drift.
-    pub(super) fn expire(&mut self, now: Millis) -> i64 {
-        self.end(|found| found.until <= now).unwrap_or(0)
+    pub(super) fn expire(&mut self, now: Millis) -> Edit {
+        self.end(|found| found.until <= now).unwrap_or_default().doubted(Some(EditDoubt::Orders))
     }
 
-    fn end(&mut self, is_over: impl Fn(&Difference) -> bool) -> Option<i64> {
-        let over = self.0.iter().filter(|found| is_over(found));
-        let (count, units) = over.fold((0, 0), |(count, units), found| {
-            (count + 1, units + if found.may_be_drift() { found.units } else { 0 })
-        });
+    fn end(&mut self, is_over: impl Fn(&Difference) -> bool) -> Option<Edit> {
+        let edit = self.edits().filter(|found| is_over(found)).fold(Edit::default(), Edit::and);
+        let count = self.0.len();
         self.0.retain(|found| !is_over(found));
-        (count > 0).then_some(units)
+        (self.0.len() < count).then_some(edit)
     }
 }

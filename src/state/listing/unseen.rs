@@ -29,6 +29,11 @@ impl UnseenSales {
         self.set((units + not_gone - still_open).clamp(-still_open, limits::LEVEL_MAX), since);
     }
 
+    /// The open units that a reading has found gone already.
+    pub(super) fn reopened(self) -> i64 {
+        (-self.units).max(0)
+    }
+
     const fn set(&mut self, units: i64, since: Millis) {
         *self = Self { units, since: if units > 0 { since } else { 0 } };
     }
@@ -52,10 +57,13 @@ impl Listing {
             self.since_request.add(units.min(self.since_request.sold));
             return;
         }
+        let unseen = (units - self.open.sold).min(self.unseen.units).max(0);
+        self.leeway.take(-unseen);
         let left = self.unseen.units + self.open.sold - units;
         self.open.sold = self.open.sold.min(left.max(0));
         self.since_request.sold = self.since_request.sold.min(left.max(0));
         self.unseen.set(left.max(0) - self.open.sold, self.unseen.since);
+        self.unmask(units, self.unseen.units);
         if self.shown.is_some() {
             self.unexplained.find(left.min(0), now, terms.patience);
         }

@@ -48,6 +48,7 @@ use crate::stock::Stock;
 use crate::stock::escrow::Holder;
 use crate::stock::reservation::ReservationStatus;
 use crate::sync::dues::{Dues, ListingCounts, Times};
+use crate::sync::edits::recording::ReplacedEdit;
 use crate::sync::pushes::PushReport;
 use crate::{Effects, Id, Millis, NodeId, Reply, Stamp, limits};
 
@@ -73,6 +74,8 @@ pub struct State {
     pub(crate) order_index: OrderIndex,
     /// The search in catalogues.
     pub(crate) catalogue: CatalogueIndex,
+    /// Empty between two commands.
+    pub(crate) replaced_edits: Vec<ReplacedEdit>,
     /// Set by [`State::shrink_tables`].
     pub(crate) entries_max: Option<usize>,
 }
@@ -259,10 +262,13 @@ impl State {
             0
         });
         let listings = listings.filter_map(|(_, name)| self.data.listing(channel, name));
-        let found = listings.flat_map(|listing| listing.unexplained.found().to_vec());
-        let times = found.flat_map(|Difference { since, suspect, .. }| {
-            let first = if suspect == Suspect::Hidden { most } else { limits::ASKED_AFTER_MS };
-            [since + first, since + listed]
+        let times = listings.flat_map(|listing| {
+            let (known_at, found) = (listing.known_at(), listing.unexplained.found().to_vec());
+            found.into_iter().flat_map(move |Difference { since, suspect, .. }| {
+                let first = if suspect == Suspect::Hidden { most } else { limits::ASKED_AFTER_MS };
+                // A poll leaves a difference that awaits a reading, so another follows that reading.
+                [since + first, since + listed, known_at.max(since + listed)]
+            })
         });
         let times = times.chain(self.restored_at(channel)).chain([known.erp.poll_at]);
         times.chain(self.data.connections.polls_at(channel)).filter(|time| asked < *time).min()
@@ -406,6 +412,7 @@ impl State {
                 self.reconcile(work, &channel, unknown_for)
             }
             Command::Decide { drift, accept } => self.decide(work, drift, accept),
+            Command::DecideAll(decision) => self.decide_all(work, &decision),
             Command::ReportVersion { node, version } => self.report_version(node, version),
             Command::UseVersion(version) => self.use_version(work, version),
             Command::PutPlaces { channel, places, sums } => {
@@ -454,6 +461,7 @@ impl State {
         for movement in &work.effects.movements {
             self.note_location(&movement.location);
         }
+        self.settle_edits(work);
         self.touch_related(work);
         self.divide_among_kits(work);
         let touched = core::mem::take(&mut work.touched);
@@ -550,8 +558,8 @@ impl State {
             let first = self.dues.wakes.first().filter(|(time, ..)| *time <= now);
             let Some((_, channel, name)) = first else { break };
             let place = place_of(channel, name);
-            let units = self.change_listing(&place, |listing| listing.wake(now));
-            self.note_drift(work, &place, units.unwrap_or(0));
+            let edit = self.change_listing(&place, |listing| listing.wake(now));
+            self.note_drift(work, &place, edit.unwrap_or_default());
             work.touch(&place.1, None);
         }
     }

@@ -80,6 +80,8 @@ pub enum Feature {
     Shipments,
     /// The removal of a channel lowers its uncounted listings too, and has a deadline.
     Removals,
+    /// A channel can accept edits in its admin, and the drifts of a listing add up.
+    Edits,
     /// A catalogue says which listings keep selling at 0, and a person says whether that is intended.
     Backorders,
     /// A new product brings its first count, and a shop that is being connected changes no other.
@@ -115,6 +117,7 @@ impl Feature {
             | Self::Privacy
             | Self::Shipments
             | Self::Removals
+            | Self::Edits
             | Self::Backorders
             | Self::FirstCounts
             | Self::ProductPolls

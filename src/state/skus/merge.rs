@@ -328,7 +328,7 @@ impl State {
             self.data.drifts.forget(&place);
             // The next poll compares an ERP with the stock of both.
             if plan.is_rename || place.0.location().is_none() {
-                self.data.drifts.put(&moved(&place.0), drift.units, drift.since);
+                self.data.drifts.store(&moved(&place.0), drift);
             }
         }
         let holds = self.data.held.iter();

@@ -1,25 +1,28 @@
 //! Drifts: differences between what a channel showed and what its orders explain, such as an edit by hand. Each listing
-//! keeps [differences](crate::listing::Unexplained) until orders can no longer explain them. The ledger's quantity is
-//! pushed again in any case. A person decides whether the ledger is wrong.
+//! keeps [differences](crate::listing::Unexplained) until orders can no longer explain them. Unless the channel
+//! [accepts](super::edits) them, they add up here until a person decides whether the ledger is wrong.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::allocation::sums::spread;
+use super::edits::EditMode;
 use crate::channel::Channel;
 use crate::collections::dedup::Expiring;
-use crate::ledger::{BookingRefusal, MovementKind};
-use crate::limits::{CLOCKS_APART_MS, DRIFT_KEEP_MS, DRIFT_MIN, DRIFTS_MAX, LISTED_WITHIN_MS};
-use crate::listing::{Listing, ListingKey, Place};
+use crate::ledger::MovementKind;
+use crate::limits::{
+    CLOCKS_APART_MS, DRIFT_KEEP_MS, DRIFT_MIN, DRIFTS_MAX, LEVEL_MAX, LISTED_WITHIN_MS,
+    OVERWRITE_KEEP_MS,
+};
+use crate::listing::{Edit, EditDoubt, Listing, ListingKey, Place};
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
 use crate::stock::booking::Booking;
-use crate::{Id, Millis, PackedRef, Reply};
+use crate::{Id, Millis, PackedRef};
 
-/// The surplus or missing units of a SKU on a channel, as of the last reading that found such a difference.
+/// The surplus or missing units of a SKU on a channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drift {
     /// Identifies the drift. Each change gives it a new number, so that nobody decides on units that they did not see.
@@ -28,6 +31,72 @@ pub struct Drift {
     pub units: i64,
     /// When a reading found them.
     pub since: Millis,
+    /// The edits behind them.
+    #[serde(with = "formats::since_4")]
+    pub edits: DriftEdits,
+}
+
+/// The edits behind a drift.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DriftEdits {
+    /// Missing units that stay off sale. `0 <= withheld <= max(0, -units)`.
+    pub(crate) withheld: i64,
+    /// The units of the last edit.
+    pub(crate) last_units: i64,
+    /// When a reading last found an edit.
+    pub(crate) found_at: Option<Millis>,
+    /// The quantity that it found.
+    pub typed: Option<i64>,
+    /// The reason why the last edit was not accepted.
+    pub doubt: Option<EditDoubt>,
+}
+
+/// A decision on all drifts of a shop.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShopDecision {
+    /// The channel.
+    pub channel: String,
+    /// The highest number that the person has seen.
+    pub through: u64,
+    /// True if the shop was right.
+    pub accept: bool,
+}
+
+impl Drift {
+    /// Returns true if a later edit is meant in place of the whole drift.
+    pub(super) fn is_corrected_by(&self, edit: Edit) -> bool {
+        let set_back = self.units + self.edits.withheld;
+        self.edits.doubt == Some(EditDoubt::Implausible)
+            || edit.marks.typed.is_some_and(|typed| typed == 0 || typed + set_back < 0)
+                && self.was_set_back(edit)
+            || self.is_repeated_by(edit) && self.units == self.edits.last_units
+    }
+
+    /// Returns true if the shop showed the ledger's quantity again before a later edit.
+    const fn was_set_back(&self, edit: Edit) -> bool {
+        self.edits.withheld == 0 && (self.units > 0 || self.since <= edit.found_at)
+    }
+
+    /// Returns true if somebody made the last edit again, because it was set back.
+    fn is_repeated_by(&self, edit: Edit) -> bool {
+        let DriftEdits { last_units, found_at, typed, .. } = self.edits;
+        let is_soon = found_at.is_some_and(|at| edit.found_at < at + OVERWRITE_KEEP_MS);
+        let is_same =
+            typed.is_some() && typed == edit.marks.typed || is_soon && last_units == edit.size();
+        is_same && self.was_set_back(edit)
+    }
+
+    /// The units that stay when a later edit is added.
+    fn kept_beside(&self, edit: Edit) -> i64 {
+        let is_from_0_3 = self.edits.found_at.is_none() && (self.units < 0) == (edit.units < 0);
+        if is_from_0_3 || self.is_corrected_by(edit) {
+            -self.edits.withheld
+        } else if self.is_repeated_by(edit) {
+            self.units - self.edits.last_units
+        } else {
+            self.units
+        }
+    }
 }
 
 /// Drifts that nobody has decided on.
@@ -37,6 +106,9 @@ pub struct Drifts {
     pub(crate) known: Expiring<Place, Drift>,
     /// The last number that was given.
     last: u64,
+    /// The SKUs of dropped drifts that withheld units. Empty between two commands.
+    #[serde(skip)]
+    pub(super) freed: Vec<Id>,
 }
 
 impl Drifts {
@@ -52,8 +124,20 @@ impl Drifts {
         self.last
     }
 
+    /// The drifts of a channel's listings.
+    pub fn of_shop(&self, channel: &str) -> impl Iterator<Item = (&(ListingKey, Id), &Drift)> {
+        let all = self.known.entries().iter();
+        all.filter(move |((key, _), _)| key.channel() == channel && key.location().is_none())
+    }
+
     pub(crate) fn expire(&mut self, now: Millis) {
-        self.known.expire(now, |drift| drift.since + DRIFT_KEEP_MS);
+        let dropped = self.known.expire(now, |drift| drift.since + DRIFT_KEEP_MS);
+        self.free(dropped);
+    }
+
+    fn free(&mut self, dropped: impl IntoIterator<Item = (Place, Drift)>) {
+        let withholding = dropped.into_iter().filter(|(_, drift)| drift.edits.withheld > 0);
+        self.freed.extend(withholding.map(|((_, sku), _)| sku));
     }
 
     /// Forgets the drift of a listing.
@@ -61,8 +145,8 @@ impl Drifts {
         self.known.remove(place);
     }
 
-    /// Records another difference of a listing. The ledger's quantity was pushed since the last one, so a difference
-    /// with the same sign replaces it. One with the other sign is added, because missing units have reappeared.
+    /// Records another difference of an ERP, or of any listing before release 0.4. A difference with the same sign
+    /// replaces the last one. One with the other sign is added, because missing units have reappeared.
     fn note(&mut self, place: &Place, units: i64, since: Millis) {
         let before = self.known.get(place).map_or(0, |drift| drift.units);
         let units = if (before < 0) == (units < 0) { units } else { before + units };
@@ -71,24 +155,43 @@ impl Drifts {
 
     /// Sets the drift of a listing.
     pub(crate) fn put(&mut self, place: &Place, units: i64, since: Millis) {
+        self.store(place, Drift { number: 0, units, since, edits: DriftEdits::default() });
+    }
+
+    /// Stores a drift under a new number.
+    pub(crate) fn store(&mut self, place: &Place, drift: Drift) {
         self.known.remove(place);
-        if units != 0 {
+        if drift.units != 0 {
             self.last += 1;
-            let drift = Drift { number: self.last, units, since };
-            self.known.insert(place.clone(), drift, since + DRIFT_KEEP_MS, DRIFTS_MAX);
+            let (drift, until) =
+                (Drift { number: self.last, ..drift }, drift.since + DRIFT_KEEP_MS);
+            let dropped = self.known.insert(place.clone(), drift, until, DRIFTS_MAX);
+            self.free(dropped);
         }
     }
 
     /// Explains a drift by units that were sold (below zero), put back on sale or counted, and that are reported only
-    /// now. `happened` is when they were, if that is known.
-    pub(crate) fn explain(&mut self, place: &Place, units: i64, happened: Option<Millis>) {
-        let Some(Drift { units: found, since, .. }) = self.known.get(place).copied() else {
-            return;
-        };
-        let is_before = happened.is_none_or(|time| time <= since + CLOCKS_APART_MS);
-        if is_before && units.signum() == found.signum() {
-            self.put(place, found - units.signum() * units.abs().min(found.abs()), since);
+    /// now. `happened` is when they were, if that is known, to within `apart`. Returns the units that explain nothing.
+    fn explain(
+        &mut self,
+        place: &Place,
+        units: i64,
+        happened: Option<Millis>,
+        apart: Millis,
+    ) -> i64 {
+        let Some(mut drift) = self.known.get(place).copied() else { return units };
+        let latest = drift.edits.found_at.map_or(drift.since + CLOCKS_APART_MS, |at| at + apart);
+        if happened.is_some_and(|time| time > latest) || units.signum() != drift.units.signum() {
+            return units;
         }
+        let explained = units.signum() * units.abs().min(drift.units.abs());
+        if drift.edits.last_units == drift.units {
+            drift.edits.last_units -= explained;
+        }
+        drift.units -= explained;
+        drift.edits.withheld = (drift.edits.withheld + explained.min(0)).max(0);
+        self.store(place, drift);
+        units - explained
     }
 }
 
@@ -105,6 +208,13 @@ impl State {
     pub(crate) fn late_by(&self, channel: &Channel) -> Option<Millis> {
         (self.uses(Feature::LateEvents) && !channel.definition.shows_on_hand())
             .then(|| self.lists_within_ms(channel).min(LISTED_WITHIN_MS))
+    }
+
+    /// An order counts as older than a reading up to this time after it. That is well within the wait for orders, so a
+    /// sale after the wait does not.
+    pub(super) fn times_apart_ms(&self, place: &Place) -> Millis {
+        let known = self.data.channels.get(place.0.channel());
+        known.and_then(|known| self.late_by(known)).map_or(CLOCKS_APART_MS, |wait| wait / 2)
     }
 
     /// Notes that a channel may have changed its quantity by a movement that the ledger never records. The booking has the most
@@ -130,7 +240,8 @@ impl State {
     }
 
     /// Records units of a listing that no order explained in time.
-    pub(crate) fn note_drift(&mut self, work: &mut Work, place: &Place, units: i64) {
+    pub(crate) fn note_drift(&mut self, work: &mut Work, place: &Place, edit: Edit) {
+        let units = edit.units;
         if units == 0 {
             return;
         }
@@ -151,7 +262,18 @@ impl State {
             if self.change_listing(place, |listing| listing.excuse(units)) == Some(true) {
                 return;
             }
+            // An order may have shrunk after the reading, and its units were taken for a restock that was never made.
+            let beyond = (units + edit.marks.restocked).min(0);
+            let may_be_order =
+                units < beyond && self.change_listing(place, |of| of.excuse(beyond)) == Some(true);
+            if may_be_order && self.data.edit_mode(key.channel()) == EditMode::Overwrite {
+                return;
+            }
             self.confirm_writer(key.channel(), &listing, units);
+            if self.uses(Feature::Edits) && !self.data.shows_on_hand(key.channel()) {
+                let edit = edit.doubted(may_be_order.then_some(EditDoubt::Orders));
+                return self.judge_edit(work, place, &listing, edit);
+            }
         }
         // A second writer causes the same difference again and again. It keeps its number, so that it can be accepted.
         if is_new && self.data.drifts.known.get(place).is_some_and(|drift| drift.units == units) {
@@ -162,11 +284,55 @@ impl State {
         work.noted.push((sku.to_string(), event));
     }
 
+    /// Adds an edit to the drift of its listing. With `withholds`, the units of a lowering stay off sale.
+    pub(super) fn list_drift(
+        &mut self,
+        work: &mut Work,
+        place: &Place,
+        edit: Edit,
+        withholds: bool,
+    ) {
+        let (size, was_withheld) = (edit.size(), self.data.withheld(&place.0, &place.1));
+        let is_set_back = self.data.listing_at(place).is_some_and(|listing| !listing.uncounted);
+        let known = self.data.drifts.known.get_mut(place);
+        let kept = known
+            .as_deref()
+            .map_or(0, |of| if is_set_back { of.kept_beside(edit) } else { of.units });
+        let units = (kept + size).clamp(-LEVEL_MAX, LEVEL_MAX);
+        let withheld = if withholds || was_withheld > 0 { was_withheld - size } else { 0 };
+        let edits = DriftEdits {
+            withheld: withheld.min(-units).max(0),
+            last_units: size,
+            found_at: Some(edit.found_at),
+            typed: edit.marks.typed,
+            doubt: edit.is_implausible().then_some(EditDoubt::Implausible).or(edit.marks.doubt),
+        };
+        // A second writer causes the same difference again and again. It keeps its number, so that it can be accepted.
+        if let Some(drift) = known.filter(|drift| drift.units == units) {
+            drift.edits = edits;
+        } else {
+            self.data.drifts.store(place, Drift { number: 0, units, since: work.stamp.now, edits });
+            let event = NoticeEvent::Drift { channel: place.0.channel().to_string(), units: size };
+            work.noted.push((place.1.to_string(), event));
+        }
+        self.note_withheld(work, place, was_withheld);
+    }
+
+    /// Follows a change of the withheld units. In `split` they come off the listing's own share, and return to it.
+    pub(super) fn note_withheld(&self, work: &mut Work, place: &Place, before: i64) {
+        let freed = before - self.data.withheld(&place.0, &place.1);
+        if freed != 0 {
+            work.shares.charge(&place.1, &place.0, freed);
+            work.touch(&place.1, None);
+        }
+    }
+
     /// Units that are gone at one place of a channel, and as many too many at another, were carried there: the ledger
     /// follows, and nothing is left of these differences.
-    pub(crate) fn follow_transfers(&mut self, work: &mut Work, found: &mut [(Place, i64)]) {
+    pub(crate) fn follow_transfers(&mut self, work: &mut Work, found: &mut [(Place, Edit)]) {
         for from in 0..found.len() {
-            let Some(((key, sku), units)) = found.get(from).cloned().filter(|(_, n)| *n < 0) else {
+            let gone = found.get(from).map(|(place, edit)| (place.clone(), edit.size()));
+            let Some(((key, sku), units)) = gone.filter(|(_, units)| *units < 0) else {
                 continue;
             };
             if self.data.kits.components(&sku).is_some() {
@@ -182,7 +348,7 @@ impl State {
             let source = at(&(key.clone(), sku.clone()));
             let target = found.iter().enumerate().find_map(|(to, (place, more))| {
                 let is_same = place.1 == sku && place.0.channel() == key.channel();
-                let target = at(place).filter(|_| is_same && *more == -units)?;
+                let target = at(place).filter(|_| is_same && more.size() == -units)?;
                 Some((to, target))
             });
             let Some((source, (to, target))) = source.zip(target) else { continue };
@@ -206,8 +372,8 @@ impl State {
                 });
             // A level at its bounds takes nothing: a person has to count it.
             for place in [from, to].into_iter().filter(|_| followed) {
-                if let Some((_, units)) = found.get_mut(place) {
-                    *units = 0;
+                if let Some((_, edit)) = found.get_mut(place) {
+                    *edit = Edit::default();
                 }
             }
         }
@@ -230,7 +396,8 @@ impl State {
     ) {
         let now = self.data.now;
         let had_drift = self.data.drifts.known.get(place).is_some();
-        self.data.drifts.explain(place, rest, occurred);
+        let apart = if had_drift { self.times_apart_ms(place) } else { 0 };
+        let open = self.data.drifts.explain(place, rest, occurred, apart);
         let mut is_refuted = had_drift && self.data.drifts.known.get(place).is_none();
         if units < rest
             && self.uses(Feature::Offers)
@@ -246,9 +413,21 @@ impl State {
         if is_refuted {
             self.withdraw_writer(place.0.channel());
         }
-        if units < rest && !self.data.shows_on_hand(place.0.channel()) {
-            // The order may have been larger at the time of the reading. Then the other missing units are back.
-            self.change_listing(place, |of| of.must_read |= of.unexplained.may_drift(units));
+        if self.data.shows_on_hand(place.0.channel()) {
+            return;
+        }
+        if units != rest {
+            // The order may be later than an edit. Then a reading finds its units again.
+            let may_be_edit = self.data.edit_mode(place.0.channel()) != EditMode::Overwrite;
+            self.change_listing(place, |listing| {
+                listing.must_read |= may_be_edit;
+                if units < 0 {
+                    listing.note_partly_sold();
+                }
+            });
+        }
+        if let Some(occurred) = occurred.filter(|_| open != 0) {
+            self.note_open_units(place, open, occurred);
         }
     }
 
@@ -266,6 +445,14 @@ impl State {
             if booking.channel == Some(channel) || self.data.shows_on_hand(channel) {
                 continue;
             }
+            // Another channel's adjustment, or the end of an edit, is nothing that a person typed here too.
+            let is_unrelated = match booking.kind {
+                MovementKind::Receipt => !self.match_receipt(&place, units),
+                _ => booking.is_reported && self.data.edit_mode(channel) != EditMode::Overwrite,
+            };
+            if is_unrelated {
+                continue;
+            }
             let (has_leeway, now) = (self.uses(Feature::LateEvents), self.data.now);
             let rest = self.change_listing(&place, |listing| {
                 let rest = listing.unexplained.explain(units);
@@ -274,7 +461,7 @@ impl State {
                 }
                 rest
             });
-            self.data.drifts.explain(&place, rest.unwrap_or(0), None);
+            self.data.drifts.explain(&place, rest.unwrap_or(0), None, 0);
         }
     }
 
@@ -311,80 +498,5 @@ impl State {
         };
         let listings = stock.listings.packed().filter(is_there);
         listings.map(|(key, _)| (key, sku.into())).collect()
-    }
-
-    /// Applies a person's decision on a drift. If the channel was right, the ledger follows it; otherwise nothing
-    /// moves.
-    pub(crate) fn decide(&mut self, work: &mut Work, number: u64, accept: bool) -> Reply {
-        let known = self.data.drifts.known.entries();
-        let found = known.iter().find(|(_, drift)| drift.number == number);
-        let Some((place, drift)) = found.map(|(place, drift)| (place.clone(), *drift)) else {
-            let why =
-                "there is no such drift: it was decided on, or has changed since; list them again";
-            return Reply::Rejected(why.into());
-        };
-        if let Some(location) = place.0.location() {
-            if accept {
-                self.note_count(place.0.channel(), &place.1, location, work.stamp.now);
-            } else {
-                self.end_dispute(work, &place.1, location);
-            }
-        } else if accept && let Err(why) = self.follow(work, &place, drift) {
-            return Reply::Rejected(why);
-        }
-        self.data.drifts.known.remove(&place);
-        Reply::Done
-    }
-
-    /// Adjusts the stock on hand by the units of a drift.
-    fn follow(&mut self, work: &mut Work, place: &Place, drift: Drift) -> Result<(), String> {
-        let (channel, sku) = (place.0.channel(), place.1.as_str());
-        let Some(known) = self.data.channels.get(channel) else {
-            return Err(alloc::format!("there is no channel {channel:?} any more"));
-        };
-        let listing = self.data.listing_at(place).unwrap_or_default();
-        // Units that are gone come off the locations as those of an order would. Others are at the first location.
-        let has = |location: &str| {
-            if drift.units < 0 { self.data.available(sku, location) } else { i64::MAX }
-        };
-        let parts =
-            spread(known.sources_of(&listing), drift.units.saturating_abs(), has).into_iter();
-        let parts: Vec<(String, i64)> =
-            parts.map(|(at, units)| (at.clone(), units * drift.units.signum())).collect();
-        let again = if self.uses(Feature::Offers) { listing.unexplained.drifting() } else { 0 };
-        if again != 0 && again != drift.units {
-            let shown = listing.shown.unwrap_or(0);
-            return Err(alloc::format!(
-                "{channel} shows {shown} by now, which differs by {again} from what its orders explain. Wait until an \
-                 order explains that or it is listed as a drift, or count the stock"
-            ));
-        }
-        let (recipe, cause) =
-            (self.data.kits.recipe(sku), alloc::format!("drift:{}", drift.number));
-        let occurred = self.uses(Feature::Counts).then_some(drift.since);
-        let bookings = parts.iter().map(|(location, units)| Booking {
-            parts: &recipe,
-            channel: Some(channel),
-            reason: Some("a person found that the channel was right"),
-            occurred,
-            ..Booking::new(work, MovementKind::Adjustment, sku, *units, location, &cause)
-        });
-        let bookings: Vec<Booking<'_>> = bookings.collect();
-        for booking in &bookings {
-            self.book(work, booking).map_err(BookingRefusal::reason)?;
-        }
-        // The channel shows the accepted number again, so that is no difference any more.
-        if again != 0 && !self.data.shows_on_hand(channel) {
-            self.change_listing(place, |listing| listing.unexplained.explain(again));
-        }
-        for booking in &bookings {
-            self.note_on_hand(booking);
-            if self.data.listing_at(place).is_some_and(|listing| listing.uncounted) {
-                // The first count of a SKU explains the differences of all its channels.
-                self.explain_moved(booking);
-            }
-            self.count_in(work, sku, booking.location);
-        }
-        Ok(())
     }
 }

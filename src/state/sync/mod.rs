@@ -5,11 +5,14 @@
 //! | `pushes`, `owners` | pushes and their outcomes; the node that sends them |
 //! | `drift`, `writers` | differences that no order explains; other programs that write quantities |
 //! | `first_counts` | the counts of new products, from their shops |
+//! | `edits`, `decisions` | drifts that a channel accepts by itself; those that a person decides on |
 //! | `held` | units that a channel holds for unpaid orders |
 //! | `dues` | derived lists of listings that wait |
 
+mod decisions;
 pub mod drift;
 pub(crate) mod dues;
+pub mod edits;
 pub mod first_counts;
 pub mod held;
 pub(crate) mod owners;

@@ -4,9 +4,10 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use crate::channel::{Lanes, Owner, Paused, Reading};
-use crate::listing::{Class, Listing, Place, Stale, place_of};
+use crate::listing::{Class, Edit, Listing, Place, Stale, place_of};
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
+use crate::sync::edits::EditMode;
 use crate::{Millis, NodeId, Reply, Stamp, limits};
 
 /// Checks for drift pause once a channel has used this part (1/n) of its daily calls, for whatever purpose.
@@ -246,12 +247,13 @@ impl State {
     /// Stops the wait for orders of units that have been missing for a while, because a person asks for a push.
     fn give_up_missing(&mut self, work: &mut Work, place: &Place) {
         let through = work.stamp.now.saturating_sub(limits::SETTING_KEEP_MS);
+        let overwrites = self.data.edit_mode(place.0.channel()) == EditMode::Overwrite;
         let listed = |listing: &mut Listing| {
             listing.end_pause(Millis::MAX);
-            listing.unexplained.listed(through)
+            if overwrites { listing.unexplained.listed(through) } else { None }
         };
-        let units = self.change_listing(place, listed).flatten();
-        self.note_drift(work, place, units.unwrap_or(0));
+        let edit = self.change_listing(place, listed).flatten();
+        self.note_drift(work, place, edit.unwrap_or_default());
     }
 
     /// Has a listing read, and pushed to if it shows a wrong quantity. Returns false if there is no such listing.
@@ -295,18 +297,23 @@ impl State {
         if self.uses(Feature::Offers) {
             self.look_for_writer(work, channel, &waiting, began);
         }
-        let mut ended: Vec<(Place, i64)> = Vec::new();
-        for place in waiting {
+        let mut ended: Vec<(Place, Edit)> = Vec::new();
+        for place in &waiting {
             let listed = |listing: &mut Listing| {
-                let hidden = listing.unexplained.asked(asked_by).then_some(0);
-                listing.unexplained.listed(through).or(hidden)
+                let hidden = listing.unexplained.asked(asked_by).then(Edit::default);
+                if listing.awaits_reading() {
+                    hidden
+                } else {
+                    listing.unexplained.listed(through).or(hidden)
+                }
             };
-            let units = self.change_listing(&place, listed).flatten();
-            ended.extend(units.map(|units| (place, units)));
+            let edit = self.change_listing(place, listed).flatten();
+            ended.extend(edit.map(|edit| (place.clone(), edit)));
         }
         self.follow_transfers(work, &mut ended);
-        for (place, units) in ended {
-            self.note_drift(work, &place, units);
+        self.doubt_many(channel, &mut ended, &waiting, asked_by);
+        for (place, edit) in ended {
+            self.note_drift(work, &place, edit);
             work.touch(&place.1, None);
         }
     }

@@ -2,6 +2,7 @@
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use core::cell::Cell;
 
 use crate::Reply;
 use crate::channel::Channel;
@@ -9,7 +10,9 @@ use crate::command::origin::Lane;
 use crate::command::reply::{Confirmed, Intended, PushStep};
 use crate::command::{Outcome, Settled};
 use crate::limits;
-use crate::listing::{Class, InFlight, Listing, Place, ReadingTerms, Stale, place_of, sku_of};
+use crate::listing::{
+    Class, InFlight, Listing, Place, ReadingTerms, Stale, Trace, place_of, sku_of,
+};
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::sync::owners::shortened;
@@ -90,6 +93,7 @@ impl State {
                     let revision = stamp.index;
                     let push = InFlight { quantity, from: shown, revision, stale, fed };
                     self.change_listing(&place, |listing| listing.intend(push, stamp.now));
+                    self.trace(&place, Trace::Pushed { from: shown, quantity });
                     // Other listings may no longer be raised by the units that this one may sell.
                     work.touch(&place.1, None);
                     PushStep::Push { quantity, from: shown, revision: stamp.index }
@@ -158,9 +162,11 @@ impl State {
         // An unpaid order may hold the units that a push takes off sale. Only a poll tells if others may have them.
         let may_hold = known.definition.capabilities().holds_unpaid && known.definition.fetches;
         let doubts_lowering = is_new && may_hold && self.data.is_split(&place.1);
-        let balance = |listing: &mut Listing, pushed: Option<i64>| {
+        let unseen = Cell::new(None);
+        let balance = |listing: &mut Listing, read: i64, pushed: Option<i64>| {
             if terms.late_by.is_some() && !terms.is_first {
-                listing.balance(&before, pushed, intent, stamp.now);
+                let absorbed = listing.balance(&before, pushed, intent, stamp.now);
+                unseen.set(Some(listing.mark_edits(&before, read, absorbed, stamp.now)));
             }
         };
         let confirm = |listing: &mut Listing, push: InFlight| {
@@ -169,7 +175,7 @@ impl State {
             }
             listing.note_replaced(push, terms, stamp.now);
             listing.confirm(push, stamp);
-            balance(listing, Some(push.quantity - push.from));
+            balance(listing, push.from, Some(push.quantity - push.from));
             push.stale
         };
         let push = before.in_flight.filter(|push| push.revision == revision);
@@ -189,7 +195,7 @@ impl State {
                     listing.observe(quantity, intent, terms, stamp);
                     listing.feed_was_read(revision, stamp.now);
                     listing.note_uncounted(uncounted, terms, stamp.now);
-                    balance(listing, None);
+                    balance(listing, quantity, None);
                 });
                 self.clear_hidden_debt(&place, &before, quantity);
                 self.read_for_count(work, &place, &before);
@@ -224,6 +230,9 @@ impl State {
             _ => None,
         };
         self.note_settled(work, &place, confirmed);
+        if let Some(unseen) = unseen.get() {
+            self.review_reading(work, &place, &before, unseen);
+        }
     }
 
     /// Has a listing set again that reads as 0, and that sold more than it showed, as when a push of 0 lands during a

@@ -12,6 +12,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use super::edits::EditMode;
 use crate::Millis;
 use crate::limits::{self, FALLS_TOGETHER_MIN, MINUTE_MS};
 use crate::listing::{Listing, Place, UNKNOWN_UNITS_MAX};
@@ -42,7 +43,11 @@ pub struct SecondWriter {
 impl SecondWriter {
     /// Returns true if many listings have just fallen together. Further falls then have the same cause.
     pub(crate) fn is_at_work(&self, now: Millis) -> bool {
-        self.fell_at.is_some_and(|at| now < at + MINUTE_MS)
+        self.fell_within(MINUTE_MS, now)
+    }
+
+    pub(super) fn fell_within(&self, time: Millis, now: Millis) -> bool {
+        self.fell_at.is_some_and(|at| now < at + time)
     }
 
     /// Returns true if it was reported for emptied listings, without waiting for their drifts.
@@ -125,6 +130,10 @@ impl State {
         let listings = waiting.iter().filter_map(|place| self.data.listing_at(place));
         let emptied = listings.filter(|of| of.shown == Some(0) && of.missing() > UNKNOWN_UNITS_MAX);
         let is_evident = !self.uses(Feature::LateEvents) || emptied.count() >= FALLS_TOGETHER_MIN;
+        // Where people edit quantities, many falls are an import of theirs.
+        if !is_evident && self.data.edit_mode(channel) != EditMode::Overwrite {
+            return;
+        }
         let Some(known) = self.data.channels.get_mut(channel) else { return };
         let writer = &mut known.second_writer;
         writer.advance(now);

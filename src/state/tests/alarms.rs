@@ -11,6 +11,7 @@ use state::command::{Command, Fact, Settled};
 use state::ledger::MovementKind;
 use state::limits::SECOND_MS;
 use state::order::LineImage;
+use state::sync::edits::EditMode;
 use state::{Millis, Reply};
 
 use crate::common::told::drifts;
@@ -285,6 +286,21 @@ proptest! {
         prop_assert_eq!(world.drifts(), [edit]);
         world.node.check().map_err(TestCaseError::fail)?;
     }
+
+    #[test]
+    fn orders_are_never_accepted_as_edits(
+        kind in proptest::sample::select(&KINDS[..]),
+        events in proptest::collection::vec(event(), 0..80),
+    ) {
+        let mut world = World::new(kind, 1);
+        let definition = Definition { edits: EditMode::Accept, ..Definition::new(kind, "main") };
+        world.node.apply(Command::PutChannel { name: SHOP.into(), definition });
+        for event in events {
+            world.happens(event);
+        }
+        world.rest();
+        prop_assert!(world.node.state.data().changes.known().is_empty());
+    }
 }
 
 // The order never moves stock, so it explains none of the units that the push of the breakage found missing.
@@ -408,4 +424,30 @@ fn a_program_that_repeats_a_number_is_reported() {
         }
         assert!(world.has_writer(), "{kind}");
     }
+}
+
+// The unit that the order gave back looks like the restock of the cancelled one, so a missing unit seems to be left.
+#[test]
+fn an_order_that_shrinks_beside_a_cancellation_is_no_drift() {
+    for kind in KINDS {
+        let mut world = World::new(kind, 1);
+        let (cancel, step) =
+            (Event::Cancel { order: 0, restocks: false }, Event::Step { is_answered: false });
+        let events = [Event::Poll, cancel, Event::Sell(2), step, step, Event::Reduce(0)];
+        for event in [Event::Sell(1); 3].into_iter().chain(events) {
+            world.happens(event);
+        }
+        world.rest();
+        world.assert_no_alarm();
+    }
+}
+// The poll that brings the smaller order also ends the wait, before a reading has found the other unit back.
+#[test]
+fn an_order_that_shrinks_before_its_poll_is_no_drift() {
+    let mut world = World::new("woocommerce", 1);
+    for event in [Event::Sell(2), Event::Reconcile, Event::Wait(1), Event::Reduce(0)] {
+        world.happens(event);
+    }
+    world.rest();
+    world.assert_no_alarm();
 }

@@ -7,6 +7,7 @@ mod changes;
 mod common;
 mod connected;
 mod counts;
+mod edits;
 mod exposure;
 mod first_counts;
 mod formats;

@@ -219,3 +219,46 @@ async fn one_unit_is_a_drift_and_is_read_again_before_it_is_booked() {
     seller.show(99, 99).await;
     seller.close().await;
 }
+
+// Without webhooks, only the poll of products finds an edit before the next check of all listings.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_accepted_edit_reaches_the_other_shop_and_can_be_undone() {
+    let seller = Seller::open().await;
+    let wrong =
+        seller.node().post("/v1/channels/woo/settings", &json!({ "edits": "always" })).await;
+    assert_eq!(wrong.status, 422, "{}", wrong.text());
+    seller.run(&["channel", "set", "woo", "--edits", "accept"]);
+    seller.woo.set_targets(&[]).unwrap();
+    seller.run(&["channel", "catalogue", "woo", "--read"]);
+    seller.woo.set_available(SKU, 124).unwrap();
+    seller.show(124, 124).await;
+    let change = seller.node().list("/v1/changes", 10).await.remove(0);
+    assert_eq!(change["name"], "Edited in woo");
+    seller.run(&["change", "undo", &change["id"].to_string(), "--yes"]);
+    seller.show(100, 100).await;
+    seller.close().await;
+}
+
+// Each product of the import would need a decision of its own.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_in_a_shop_is_one_decision() {
+    let seller = Seller::open().await;
+    seller.run(&["channel", "set", "woo", "--edits", "ask"]);
+    for n in 1..=12 {
+        seller.woo.set_available(&format!("P-{n}"), 60).unwrap();
+    }
+    seller.run(&["channel", "reconcile", "woo"]);
+    let drifts = async || seller.node().list("/v1/drifts", 100).await;
+    until_true("all edits are listed", async || drifts().await.len() == 12).await;
+    seller.show(60, 60).await;
+    let attention = seller.node().get("/v1/attention").await;
+    let group =
+        attention["groups"].as_array().unwrap().iter().find(|of| of["kind"] == "difference");
+    assert_eq!(group.unwrap()["total"], 1, "{attention}");
+    assert!(seller.run(&["drift", "accept", "--channel", "woo", "--dry-run"]).contains("P-12"));
+    assert_eq!(drifts().await[0]["withheld"], 40);
+    seller.run(&["drift", "accept", "--channel", "woo", "--yes"]);
+    assert_eq!(drifts().await, Vec::<Value>::new());
+    assert_eq!(seller.node().get("/v1/stock/P-12").await["on_hand"], 60);
+    seller.close().await;
+}

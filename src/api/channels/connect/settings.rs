@@ -12,11 +12,20 @@ use state::channel::Definition;
 use state::channel::connections::SealedSettings;
 use state::machine::versions::Feature;
 
+use crate::channels::drifts::treatment;
 use crate::{AdminApi, Problem};
+use model::Named as _;
 
 /// Keys that belong to the channel's definition, which `channel set` changes too.
-const DEFINED: [&str; 6] =
-    ["dedup_window", "home", "rate.burst", "rate.per_day", "rate.per_second", "sells_from"];
+const DEFINED: [&str; 7] = [
+    "dedup_window",
+    "edits",
+    "home",
+    "rate.burst",
+    "rate.per_day",
+    "rate.per_second",
+    "sells_from",
+];
 
 /// The settings of a channel that is being connected.
 pub(super) struct Wanted {
@@ -249,6 +258,7 @@ fn defaults(
     settings.set("rate.per_second", per_second);
     settings.set("rate.burst", former.map_or(rate.burst, |of| of.burst).to_string());
     settings.set("rate.per_day", former.map_or(rate.per_day, |of| of.per_day).to_string());
+    settings.set("edits", former.map_or("", |of| treatment(of.edits).name()));
     let place = former.and_then(|of| of.settings.get("location_id"));
     settings.set("api.location_id", place.cloned().unwrap_or_default());
     settings.set("location", former.map(|of| of.location.clone()).or(location).unwrap_or_default());

@@ -79,6 +79,7 @@ fn of(
     let others: Vec<Other> =
         parts.iter().flat_map(|(part, _)| others(data, part, sources, (sku, &key))).collect();
     let about = ExplainPath {
+        withheld: data.withheld(&key, sku),
         data,
         channel,
         sku,
@@ -88,7 +89,6 @@ fn of(
         allocation,
         call_fault,
     };
-    let desired = about.allocation.desired;
     let at = |(quantity, time): (i64, u64)| At { quantity, time: rfc3339(time) };
     let (lag_ms, lag_measured) = lag_of(data, channel);
     let level = data.level(sku, location).unwrap_or_default();
@@ -100,7 +100,7 @@ fn of(
         parts: parts.iter().map(|(part, each)| about.part(part, *each)).collect(),
         policy: matched(data, sku)?,
         others: others.into_iter().map(|other| exposed(data, other)).collect(),
-        desired,
+        desired: allocation.desired,
         shown: listing.shown,
         sent: listing.in_flight.map(|push| push.quantity).or(listing.confirmed.map(|c| c.0)),
         confirmed: listing.confirmed.map(at),
@@ -193,6 +193,8 @@ struct ExplainPath<'a> {
     sources: &'a [String],
     listing: &'a Listing,
     allocation: Allocation,
+    /// The units that stay off sale for its own drift.
+    withheld: i64,
     /// Why calls for it fail, if this node makes them.
     call_fault: Option<&'a str>,
 }
@@ -294,12 +296,17 @@ impl ExplainPath<'_> {
         step("unheard", Some(listing.missing()), unheard.into());
         let unresolved = "taken off sale by a push without an answer, or sold, alone or in a kit";
         step("unresolved", Some(listing.doubtful()), unresolved.into());
-        let held = listing.held() + others.iter().map(|other| other.held * other.each).sum::<i64>();
+        let held = listing.held()
+            + self.withheld
+            + others.iter().map(|other| other.held * other.each).sum::<i64>();
         let mut why = String::from("available to sell, less unheard");
         if held > 0 {
-            let held_by = "held by channels for unpaid orders, or set aside there";
+            let held_by = "held by channels for unpaid orders, set aside there, or lowered there and not decided on";
             step("held", Some(held), held_by.into());
             why += " and held. The channel's own held units come on top: it subtracts them itself";
+        }
+        if listing.carried() > 0 {
+            why += ". Units that were added in the shop come on top, until its orders are checked";
         }
         step("wanted", Some(allocation.wanted), why);
         let (room, why) =

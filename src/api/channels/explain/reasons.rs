@@ -33,9 +33,12 @@ impl ExplainPath<'_> {
     /// The units that other channels hold.
     fn held(&self, others: &[Other]) -> Option<String> {
         let held = others.iter().filter(|other| other.held > 0);
-        let held: Vec<String> =
-            held.map(|other| format!("{} at {}", other.held, self.name_of(other))).collect();
-        let why = "units are held for unpaid orders, or set aside";
+        let own = (self.withheld > 0).then(|| format!("{} at {}", self.withheld, self.channel));
+        let held: Vec<String> = held
+            .map(|other| format!("{} at {}", other.held, self.name_of(other)))
+            .chain(own)
+            .collect();
+        let why = "units are held for unpaid orders or undecided edits, or set aside";
         (!held.is_empty()).then(|| format!("{why}: {}", held.join(", ")))
     }
 

@@ -20,6 +20,7 @@ use connectors::settings::ChannelSettings;
 use model::OpenEnum;
 use model::catalogue::Linking;
 use model::changes::Imported;
+use model::channels::EditTreatment;
 use model::conditions::Code;
 use model::connect::{
     ConnectRequest, ConnectStage, ConnectionDetails, ConnectionStep, OpeningChoice, OpeningDetails,
@@ -59,6 +60,9 @@ pub(crate) struct ConnectArgs {
     /// The locations whose sum it shows, such as main,north. An order takes the first one that can ship all of it.
     #[arg(long, value_name = "LOCATIONS")]
     sells_from: Option<String>,
+    /// The treatment of quantities that are changed in its admin: recorded as movements, held for a decision, or set back.
+    #[arg(long, value_parser = one_of::<EditTreatment>())]
+    edits: Option<OpenEnum<EditTreatment>>,
     /// How far its listings link themselves. By default they create their SKUs.
     #[arg(long, value_parser = one_of::<Linking>())]
     linking: Option<OpenEnum<Linking>>,
@@ -126,6 +130,7 @@ impl ConnectArgs {
             request.settings.insert(key, value);
         }
         request.settings.extend(self.webhook_url.clone().map(|url| ("webhook_url".into(), url)));
+        request.settings.extend(self.edits.as_ref().map(|mode| ("edits".into(), mode.to_string())));
         request.settings.extend(self.sells_from.clone().map(|sum| ("sells_from".into(), sum)));
         Ok(request)
     }

@@ -111,6 +111,24 @@ async fn ask_locations(
     Ok(())
 }
 
+fn ask_edits(request: &mut ConnectRequest) -> Result<(), CommandError> {
+    if request.settings.contains_key("edits") {
+        return Ok(());
+    }
+    say_error(
+        "\nyes: such edits update your other shops\nsometimes: you are asked each time\nno: they are set back",
+    );
+    let question = "Do you change stock in this shop's admin?";
+    let mode = match choice(question, &["yes", "sometimes", "no"], Some("no"))?.as_str() {
+        "yes" => "accept",
+        "sometimes" => "ask",
+        // A node of an earlier release does not know the key.
+        _ => return Ok(()),
+    };
+    request.settings.insert("edits".into(), mode.into());
+    Ok(())
+}
+
 /// Asks for the settings that the command line lacks, and gets the seller's consent.
 pub(super) async fn complete(
     args: &ConnectArgs,
@@ -144,6 +162,7 @@ pub(super) async fn complete(
     }
     if asks && known.is_none() && !spec.is_some_and(ChannelKind::is_master) {
         ask_locations(args, request).await?;
+        ask_edits(request)?;
     }
     let can_consent =
         guide.consent.as_deref().is_some_and(|way| way == "pasted" || has(request, "webhook_url"));

@@ -5,6 +5,7 @@ use channels::json::{self, Measure, Scalar};
 use serde::Deserialize;
 use serde_json::Value;
 use state::command::Fact;
+use state::limits::QUANTITY_MAX;
 
 use super::bundle::is_bundle_type;
 use super::catalogue::ProductRow;
@@ -27,6 +28,10 @@ struct Product {
 /// A remaining part of a unit, as of a roll or a sack, cannot be sold as a whole one.
 pub(super) fn shown_units(shown: &Scalar) -> Result<i64, String> {
     let is_owed = shown.text().trim().starts_with('-');
+    // A barcode that was typed as a quantity must be read, or it would stay on sale.
+    if shown.whole().is_ok_and(|units| units > QUANTITY_MAX) {
+        return Ok(QUANTITY_MAX);
+    }
     if is_owed { Ok(0) } else { shown.measure().map(Measure::whole) }
 }
 

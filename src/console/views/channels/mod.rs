@@ -4,6 +4,7 @@
 mod backorders;
 mod connect;
 mod disconnect;
+mod edits;
 mod link;
 mod live;
 
@@ -33,6 +34,9 @@ pub(super) const ROUTES: &[Route] = routes![
     action "channels/backorders" => backorders::answer,
     page "channels/disconnect" => disconnect::page,
     action "channels/disconnect" => disconnect::disconnect,
+    page "channels/edits" => edits::page,
+    action "channels/edits" => edits::choose,
+    action "channels/drifts" => edits::decide,
     action "channels/switch" => switch,
     action "channels/locations" => sell_from,
     action "channels/connect" => connect::connect,
@@ -49,6 +53,10 @@ const CHOICES: usize = 4;
 
 fn kind_name(kind: &str) -> &str {
     ChannelKind::named(kind).map_or(kind, |kind| kind.label)
+}
+
+fn is_erp(kind: &str) -> bool {
+    ChannelKind::named(kind).is_some_and(ChannelKind::is_master)
 }
 
 /// Returns true if a kind sends its webhooks to `webhook_url`.

@@ -1,0 +1,62 @@
+//! The edits in a shop's admin: their treatment, and those that wait for a decision.
+
+use askama::Template;
+use serde::Deserialize;
+
+use super::named;
+use crate::filters::{self, address, counted};
+use crate::reply::{self, Done, Outcome};
+use crate::visit::Visit;
+use client::ApiCall;
+use model::channels::{DecidedDrifts, DriftDetails, DriftFilter, DriftsDecision};
+use model::manage::ChannelEdit;
+use model::page::{ListPage, PAGE_MAX, Paging};
+
+#[derive(Template)]
+#[template(path = "channels/edits.html")]
+struct EditsPage {
+    channel: String,
+    edits: String,
+    drifts: ListPage<DriftDetails>,
+    may_write: bool,
+}
+
+pub(super) async fn page(visit: &Visit) -> Outcome {
+    let shop = named(visit).await?;
+    let call = ApiCall::get(&["v1", "drifts"])
+        .query(&DriftFilter { channel: Some(shop.name.clone()) })
+        .query(&Paging { limit: Some(PAGE_MAX), cursor: None });
+    let (drifts, may_write) = (visit.fetch(call).await?, visit.may_write());
+    let edits = shop.definition.edits.unwrap_or_default().to_string();
+    reply::page("Edits", &EditsPage { channel: shop.name, edits, drifts, may_write })
+}
+
+pub(super) async fn choose(visit: &Visit) -> Outcome {
+    let shop = named(visit).await?;
+    let edits = visit.values("set.edits").pop().unwrap_or_default();
+    let edit = ChannelEdit { edits: Some(edits.as_str().into()), ..ChannelEdit::default() };
+    visit.call(ApiCall::post(&["v1", "channels", &shop.name, "settings"]).body(&edit)).await?;
+    let before = shop.definition.edits.unwrap_or_default();
+    let undo = address("channels/edits", &[("channel", &shop.name), ("set.edits", before.name())]);
+    Ok(Done::new(format!("Saved. This applies to the next edits in {}.", shop.name))
+        .undo(undo)
+        .into())
+}
+
+pub(super) async fn decide(visit: &Visit) -> Outcome {
+    #[derive(Deserialize)]
+    struct Input {
+        channel: String,
+        through: String,
+        accept: bool,
+    }
+    let Input { channel, through, accept } = visit.input()?;
+    let call = ApiCall::post(&["v1", "channels", &channel, "drifts"]);
+    let DecidedDrifts { left, change } =
+        visit.fetch(call.body(&DriftsDecision { through, accept })).await?;
+    let done =
+        if change.is_some() { "The edits are recorded." } else { "The stock stays as it is." };
+    let left = (left > 0).then(|| format!(" Still to decide: {}.", counted(left, "edit")));
+    let done = Done::new(format!("{done}{}", left.unwrap_or_default()));
+    Ok(crate::views::changes::undoable(done, change).into())
+}

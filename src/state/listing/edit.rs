@@ -1,0 +1,163 @@
+//! The size of an edit. A reading shows the sum of an edit and of the shop's own orders, in any order of arrival.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Difference, Listing, Trace};
+use crate::Millis;
+use crate::limits::{LEVEL_MAX, LISTED_AT_ONCE_MS};
+
+/// The reason why an edit waits for a person, although its channel accepts edits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum EditDoubt {
+    /// The number is too large for a quantity, as a barcode is.
+    Implausible,
+    /// The listing does not show the whole available quantity of one location.
+    Partial,
+    /// An ERP or a feed manages the location.
+    Managed,
+    /// The same units were received by other means.
+    Received,
+    /// Many listings changed at once.
+    Many,
+    /// The number came back, or is one of ours: another program may write it.
+    Repeated,
+    /// The channel's orders are unknown, or may have caused the difference.
+    Orders,
+}
+
+/// The facts about a difference that matter if it turns out to be an edit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EditMarks {
+    /// The quantity that the reading found.
+    pub(crate) typed: Option<i64>,
+    /// Further units of the edit, which orders in the other direction hid.
+    pub(crate) masked: i64,
+    /// The open units of such orders, with the sign of the difference. The next reading tells if they hid any.
+    pub(crate) maybe_masked: i64,
+    /// Units that came back while these were missing, and were put down to a restock.
+    pub(crate) restocked: i64,
+    /// True if an order explained a part of the missing units. It may have been larger at the time of the reading.
+    pub(crate) is_partly_sold: bool,
+    /// True if another listing showed the same number first.
+    pub(crate) has_twin: bool,
+    /// True if pushes leave this surplus in the shop.
+    pub(crate) is_carried: bool,
+    pub(crate) doubt: Option<EditDoubt>,
+}
+
+/// The differences of a listing whose wait has ended.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Edit {
+    /// The surplus that readings found; below zero, the missing units.
+    pub(crate) units: i64,
+    /// The time of the last of these readings.
+    pub(crate) found_at: Millis,
+    pub(crate) marks: EditMarks,
+}
+
+impl Edit {
+    /// Adds a later difference.
+    pub(crate) fn and(self, later: &Difference) -> Self {
+        let (old, new) = (self.marks, later.marks);
+        let marks = EditMarks {
+            masked: old.masked + new.masked,
+            restocked: old.restocked.max(if new.is_partly_sold { new.restocked } else { 0 }),
+            doubt: old.doubt.or(new.doubt),
+            ..new
+        };
+        Self { units: self.units + later.units, found_at: later.since, marks }
+    }
+
+    /// The units by which somebody changed the quantity.
+    pub(crate) const fn size(self) -> i64 {
+        self.units + self.marks.masked
+    }
+
+    /// Adds a doubt, unless it has one.
+    pub(crate) fn doubted(mut self, doubt: Option<EditDoubt>) -> Self {
+        self.marks.doubt = self.marks.doubt.or(doubt);
+        self
+    }
+}
+
+impl Listing {
+    /// The surplus that the shop keeps while it is judged.
+    #[must_use]
+    pub fn carried(&self) -> i64 {
+        let carried = self.unexplained.edits().filter(|found| found.marks.is_carried);
+        carried.map(|found| found.units + found.marks.masked).sum()
+    }
+
+    /// Returns true if the size of an edit depends on the next reading.
+    pub(crate) fn awaits_reading(&self) -> bool {
+        self.must_read
+            && self
+                .unexplained
+                .edits()
+                .any(|found| found.marks.maybe_masked != 0 || found.marks.is_partly_sold)
+    }
+
+    /// Notes open units of an order that may be older than a reading which found a difference in the other direction.
+    pub(crate) fn note_masking(&mut self, units: i64, occurred: Millis) {
+        let hides = |found: &&mut Difference| {
+            found.units.signum() == -units.signum() && occurred <= found.since + LISTED_AT_ONCE_MS
+        };
+        if let Some(found) = self.unexplained.edits_mut().find(hides) {
+            found.marks.maybe_masked -= units;
+        }
+    }
+
+    /// Follows `units` that were sold at another place. Only the `unseen` ones that are left can have hidden a part of an
+    /// edit, and the open ones.
+    pub(super) fn unmask(&mut self, units: i64, unseen: i64) {
+        for Difference { marks, .. } in self.unexplained.edits_mut().filter(|of| of.units > 0) {
+            let taken = (marks.masked - unseen).min(units).max(0);
+            marks.masked -= taken;
+            marks.maybe_masked = (marks.maybe_masked + taken).min(self.open.sold);
+        }
+    }
+
+    /// Updates the marks after a reading of `read`, which [absorbed](Self::balance) some units. Returns those that hid no edit.
+    pub(crate) fn mark_edits(
+        &mut self,
+        before: &Self,
+        read: i64,
+        mut absorbed: i64,
+        now: Millis,
+    ) -> i64 {
+        absorbed += self.unseen.reopened() - before.unseen.reopened();
+        // A first count is a level, so nothing hides a part of it.
+        absorbed *= i64::from(!self.uncounted);
+        let (was_open, open) = (before.open, self.open);
+        self.traces.forget(now, |trace| trace == Trace::LateSales && open.sold == 0);
+        let restocked = (was_open.restocked - open.restocked + absorbed.min(0)).max(0);
+        for Difference { units, since, marks, .. } in self.unexplained.edits_mut() {
+            let (sign, was_open, open) = if *units > 0 {
+                (1, was_open.sold, open.sold)
+            } else {
+                (-1, was_open.restocked, open.restocked)
+            };
+            if *since == now && marks.typed.is_none() {
+                (marks.typed, marks.maybe_masked) =
+                    (Some(read.clamp(-LEVEL_MAX, LEVEL_MAX)), sign * was_open);
+            } else if sign < 0 {
+                marks.restocked += restocked;
+            }
+            let masked = (sign * absorbed).clamp(0, marks.maybe_masked.abs());
+            marks.masked += sign * masked;
+            marks.maybe_masked = sign * (marks.maybe_masked.abs() - masked).min(open);
+            absorbed -= sign * masked;
+        }
+        if self.since_request.sold > 0 {
+            self.note_partly_sold();
+        }
+        absorbed
+    }
+
+    /// Notes an order that may have been larger at the time of the last reading. Then other missing units are back.
+    pub(crate) fn note_partly_sold(&mut self) {
+        for found in self.unexplained.edits_mut().filter(|found| found.units < 0) {
+            (found.marks.is_partly_sold, self.must_read) = (true, true);
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! A person's decisions on drifts.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::drift::{Drift, ShopDecision};
+use crate::Reply;
+use crate::allocation::sums::spread;
+use crate::ledger::{BookingRefusal, MovementKind};
+use crate::listing::{EditDoubt, Place};
+use crate::machine::versions::Feature;
+use crate::machine::{State, Work};
+use crate::stock::booking::Booking;
+
+impl State {
+    /// Decides on the drifts of a shop. Those that cannot be accepted stay, and so do implausible ones.
+    pub(crate) fn decide_all(&mut self, work: &mut Work, decision: &ShopDecision) -> Reply {
+        let ShopDecision { channel, through, accept } = decision;
+        let drifts = self.data.drifts.of_shop(channel).filter(|(_, drift)| {
+            drift.number <= *through
+                && !(*accept && drift.edits.doubt == Some(EditDoubt::Implausible))
+        });
+        for place in drifts.map(|(place, _)| place.clone()).collect::<Vec<_>>() {
+            // An earlier decision may have settled it.
+            if let Some(drift) = self.data.drifts.known.get(&place).copied() {
+                self.decide_on(work, &place, drift, *accept);
+            }
+        }
+        Reply::Done
+    }
+
+    /// Applies a person's decision on a drift. If the channel was right, the ledger follows it; otherwise nothing
+    /// moves.
+    pub(crate) fn decide(&mut self, work: &mut Work, number: u64, accept: bool) -> Reply {
+        let known = self.data.drifts.known.entries();
+        let found = known.iter().find(|(_, drift)| drift.number == number);
+        let Some((place, drift)) = found.map(|(place, drift)| (place.clone(), *drift)) else {
+            let why =
+                "there is no such drift: it was decided on, or has changed since; list them again";
+            return Reply::Rejected(why.into());
+        };
+        self.decide_on(work, &place, drift, accept)
+    }
+
+    fn decide_on(&mut self, work: &mut Work, place: &Place, drift: Drift, accept: bool) -> Reply {
+        if let Some(location) = place.0.location() {
+            if accept {
+                self.note_count(place.0.channel(), &place.1, location, work.stamp.now);
+            } else {
+                self.end_dispute(work, &place.1, location);
+            }
+        } else if accept && let Err(why) = self.follow(work, place, drift) {
+            return Reply::Rejected(why);
+        }
+        let withheld = self.data.withheld(&place.0, &place.1);
+        self.data.drifts.forget(place);
+        self.note_withheld(work, place, withheld);
+        Reply::Done
+    }
+
+    /// Adjusts the stock on hand by the units of a drift.
+    fn follow(&mut self, work: &mut Work, place: &Place, drift: Drift) -> Result<(), String> {
+        let (channel, sku) = (place.0.channel(), place.1.as_str());
+        let Some(known) = self.data.channels.get(channel) else {
+            return Err(alloc::format!("there is no channel {channel:?} any more"));
+        };
+        let listing = self.data.listing_at(place).unwrap_or_default();
+        // Units that are gone come off the locations as those of an order would. Others are at the first location.
+        let has = |location: &str| {
+            if drift.units < 0 { self.data.available(sku, location) } else { i64::MAX }
+        };
+        let parts =
+            spread(known.sources_of(&listing), drift.units.saturating_abs(), has).into_iter();
+        let parts: Vec<(String, i64)> =
+            parts.map(|(at, units)| (at.clone(), units * drift.units.signum())).collect();
+        // The shop was not set back for withheld units, so a new difference is no repetition.
+        let may_repeat = self.uses(Feature::Offers) && self.data.withheld(&place.0, sku) == 0;
+        let again = if may_repeat { listing.unexplained.drifting() } else { 0 };
+        if ![0, drift.units, drift.edits.last_units].contains(&again) {
+            let shown = listing.shown.unwrap_or(0);
+            return Err(alloc::format!(
+                "{channel} shows {shown} by now, which differs by {again} from what its orders explain. Wait until an \
+                 order explains that or it is listed as a drift, or count the stock"
+            ));
+        }
+        let (recipe, cause) =
+            (self.data.kits.recipe(sku), alloc::format!("drift:{}", drift.number));
+        let occurred = self.uses(Feature::Counts).then_some(drift.since);
+        let bookings = parts.iter().map(|(location, units)| Booking {
+            parts: &recipe,
+            channel: Some(channel),
+            reason: Some("a person found that the channel was right"),
+            occurred,
+            ..Booking::new(work, MovementKind::Adjustment, sku, *units, location, &cause)
+        });
+        let bookings: Vec<Booking<'_>> = bookings.collect();
+        let first = work.effects.movements.len();
+        for booking in &bookings {
+            self.book(work, booking).map_err(BookingRefusal::reason)?;
+        }
+        if self.uses(Feature::Edits) && !listing.uncounted {
+            self.keep_edit(work, channel, first);
+            self.note_recorded(place, drift.units, drift.edits.typed);
+        }
+        // The channel shows the accepted number again, so that is no difference any more.
+        if again != 0 && !self.data.shows_on_hand(channel) {
+            self.change_listing(place, |listing| listing.unexplained.explain(again));
+        }
+        for booking in &bookings {
+            self.note_on_hand(booking);
+            if self.data.listing_at(place).is_some_and(|listing| listing.uncounted) {
+                // The first count of a SKU explains the differences of all its channels.
+                self.explain_moved(booking);
+            }
+            self.count_in(work, sku, booking.location);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,177 @@
+//! The reasons to ask a person about an edit.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::EditMode;
+use crate::Millis;
+use crate::allocation::policy_of;
+use crate::channel::Channel;
+use crate::limits::{
+    ECHO_WITHIN_MS, EDIT_FACTOR_MAX, EDIT_UNITS_MAX, EQUAL_RAISES_MAX, FALLS_TOGETHER_MIN,
+    MINUTE_MS, UNREPORTED_TOGETHER_MIN,
+};
+use crate::listing::{Edit, EditDoubt, Listing, Place, Trace};
+use crate::machine::State;
+use crate::machine::data::Data;
+
+/// The newest edits of a channel.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecentEdits {
+    /// When readings found them, with their listings. At most [`FALLS_TOGETHER_MIN`].
+    found: Vec<(Millis, Place)>,
+    /// When the last of many edits at once was found.
+    many_at: Option<Millis>,
+}
+
+impl RecentEdits {
+    /// Returns true if nobody has edited the channel lately.
+    pub(super) fn is_quiet(&self, now: Millis) -> bool {
+        self.found.iter().all(|(at, _)| at + ECHO_WITHIN_MS <= now)
+    }
+}
+
+/// Returns true if an edit brought back a number of a recent push.
+pub(super) fn is_echo(listing: &Listing, edit: Edit, now: Millis) -> bool {
+    listing.traces.recent(now).any(|(trace, _)| {
+        let Trace::Pushed { from, quantity } = trace else { return false };
+        edit.marks.typed == Some(quantity) || edit.marks.typed == Some(from) && edit.units > 0
+    })
+}
+
+/// The number of sorted times in the minute around one.
+fn count_around(times: &[Millis], at: Millis) -> usize {
+    times.partition_point(|time| *time <= at + MINUTE_MS / 2)
+        - times.partition_point(|time| time + MINUTE_MS / 2 < at)
+}
+
+impl Edit {
+    pub(crate) fn is_implausible(self) -> bool {
+        let former = self.marks.typed.map_or(0, |typed| typed - self.units);
+        self.units.abs() > EDIT_UNITS_MAX.max(former.saturating_mul(EDIT_FACTOR_MAX))
+    }
+}
+
+impl Data {
+    /// Returns true if a listing would follow a change of its stock by `units`, unit for unit.
+    fn shows_whole(
+        &self,
+        (key, sku): &Place,
+        known: &Channel,
+        listing: &Listing,
+        units: i64,
+    ) -> bool {
+        let before = self.saleable(sku, key.channel(), known.sources_of(listing)).max(0);
+        let after = before.saturating_add(units).max(0);
+        let follows = policy_of(&self.policies, sku).is_none_or(|policy| {
+            let shown = |units| policy.shown_of(key.channel(), units, listing.pace.buffer).1;
+            shown(after) - shown(before) == after - before
+        });
+        let is_closed = known.closed.is_some() || self.is_archived(sku);
+        follows && !is_closed && !self.is_split(sku) && self.kits.components(sku).is_none()
+    }
+
+    /// Returns true if a level follows a feed, or an ERP that gets no quantities.
+    fn is_managed(&self, sku: &str, location: &str) -> bool {
+        let compared = self.level(sku, location).and_then(|level| level.compared);
+        let erp = compared.and_then(|compared| self.channels.get(compared.channel.as_str()));
+        let counts = self.counts(sku, location);
+        let mut feeds = counts.iter().filter_map(|kept| self.feed_of(kept.count.index));
+        erp.is_some_and(|erp| !erp.definition.is_told())
+            || feeds.any(|feed| self.changes.feeds().contains_key(feed))
+    }
+}
+
+impl State {
+    /// The doubt that follows from an edit and its own listing.
+    pub(super) fn doubt_of(
+        &self,
+        place: &Place,
+        listing: &Listing,
+        edit: Edit,
+    ) -> Option<EditDoubt> {
+        let (data, units) = (&self.data, edit.size());
+        let known = data.channels.get(place.0.channel())?;
+        let has = |trace| listing.traces.time_of(trace, data.now).is_some();
+        let equal_raises = listing.traces.recent(data.now).filter(
+            |(trace, _)| matches!(trace, Trace::Accepted(known) if known.units == units && units > 0),
+        );
+        let [location] = known.sources_of(listing) else { return Some(EditDoubt::Partial) };
+        Some(if edit.is_implausible() {
+            EditDoubt::Implausible
+        } else if !data.shows_whole(place, known, listing, units) {
+            EditDoubt::Partial
+        } else if data.is_managed(&place.1, location) {
+            EditDoubt::Managed
+        } else if data.withheld(&place.0, &place.1) > 0 {
+            // The edit may take back the one that waits.
+            data.drifts.known.get(place)?.edits.doubt.unwrap_or(EditDoubt::Partial)
+        } else if has(Trace::Received(units)) {
+            EditDoubt::Received
+        } else if edit.trace().is_some_and(has) || equal_raises.count() >= EQUAL_RAISES_MAX {
+            EditDoubt::Repeated
+        } else if units > 0 && known.definition.capabilities().resells_shipped {
+            EditDoubt::Orders
+        } else {
+            return None;
+        })
+    }
+
+    /// Marks the ended edits of a channel that are among many. The `waiting` listings count with the differences that
+    /// were found by `asked_by`, because most orders of that time have arrived.
+    pub(crate) fn doubt_many(
+        &mut self,
+        channel: &str,
+        ended: &mut [(Place, Edit)],
+        waiting: &[Place],
+        asked_by: Millis,
+    ) {
+        let known = self.data.channels.get(channel).filter(|_| !ended.is_empty());
+        let Some(known) = known.filter(|_| self.data.edit_mode(channel) == EditMode::Accept) else {
+            return;
+        };
+        let counted = |place: &Place| self.data.listing_at(place).filter(|of| !of.uncounted);
+        let mut recent = known.edits.clone();
+        let mut found: BTreeMap<Place, Millis> =
+            recent.found.iter().map(|(at, place)| (place.clone(), *at)).collect();
+        found.extend(waiting.iter().filter_map(|place| {
+            let since = counted(place)?.unexplained.edits().next()?.since;
+            (since <= asked_by).then(|| (place.clone(), since))
+        }));
+        let mut edits: Vec<_> = ended
+            .iter_mut()
+            .filter(|(place, edit)| edit.units != 0 && counted(place).is_some())
+            .collect();
+        found.extend(edits.iter().map(|(place, edit)| (place.clone(), edit.found_at)));
+        // Such a shop reports each edit in its admin, and no restore of its database.
+        let reports = known.definition.capabilities().lists_at_once;
+        let is_unreported = |place: &Place| {
+            reports
+                && counted(place)
+                    .is_some_and(|of| of.traces.time_of(Trace::Reported, self.data.now).is_none())
+        };
+        let mut all: Vec<Millis> = found.values().copied().collect();
+        found.retain(|place, _| is_unreported(place));
+        let mut unreported: Vec<Millis> = found.into_values().collect();
+        all.sort_unstable();
+        unreported.sort_unstable();
+        edits.sort_by_key(|(_, edit)| edit.found_at);
+        for (place, edit) in edits {
+            let at = edit.found_at;
+            if count_around(&all, at) >= FALLS_TOGETHER_MIN
+                || count_around(&unreported, at) >= UNREPORTED_TOGETHER_MIN
+            {
+                recent.many_at = Some(at);
+            }
+            let is_many = recent.many_at.is_some_and(|last| at <= last + MINUTE_MS);
+            *edit = edit.doubted(is_many.then_some(EditDoubt::Many));
+            recent.found.push((at, place.clone()));
+        }
+        recent.found.drain(..recent.found.len().saturating_sub(FALLS_TOGETHER_MIN));
+        if let Some(known) = self.data.channels.get_mut(channel) {
+            known.edits = recent;
+        }
+    }
+}

@@ -1,0 +1,219 @@
+//! Edits: quantities that somebody changed in a shop's admin. The channel's [`EditMode`] says what becomes of them.
+//!
+//! An edit is judged twice. When a reading finds it, that decides whether the shop keeps a surplus meanwhile. When the
+//! channel has listed its orders, the edit is recorded, or else listed as a [drift](super::drift).
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `doubts` | finds the reasons to ask a person |
+//! | `recording` | records edits as changes, and takes them back for late orders and receipts |
+
+mod doubts;
+pub(crate) mod recording;
+
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::Millis;
+use crate::limits::{DRIFT_MIN, ECHO_WITHIN_MS, MINUTE_MS};
+use crate::listing::{Difference, Edit, EditDoubt, Listing, ListingKey, Place, Trace};
+use crate::machine::data::Data;
+use crate::machine::{State, Work};
+
+pub use doubts::RecentEdits;
+
+/// The treatment of a channel's edits.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum EditMode {
+    /// An edit is set back, and listed.
+    #[default]
+    Overwrite,
+    /// The same, but the units of a larger lowering stay off sale until a person decides.
+    Ask,
+    /// An edit is recorded as an adjustment. One with a [doubt](EditDoubt) is treated as by `Ask`.
+    Accept,
+}
+
+impl Data {
+    /// The mode of a channel. That of an ERP has no effect, nor has that of a channel that gets no quantities.
+    #[must_use]
+    pub fn edit_mode(&self, channel: &str) -> EditMode {
+        let definition = self.channels.get(channel).map(|known| &known.definition);
+        let applies = definition.filter(|of| of.is_told() && !of.shows_on_hand());
+        applies.map(|of| of.edits).unwrap_or_default()
+    }
+
+    /// The units that stay off sale everywhere until a person decides on the drift of a listing.
+    #[must_use]
+    pub fn withheld(&self, key: &ListingKey, sku: &str) -> i64 {
+        let drifts = &self.drifts.known;
+        if drifts.entries().is_empty() || self.edit_mode(key.channel()) == EditMode::Overwrite {
+            return 0;
+        }
+        drifts.get(&(key.clone(), sku.into())).map_or(0, |drift| drift.edits.withheld)
+    }
+}
+
+impl Edit {
+    /// Returns true if a difference has the same new number.
+    fn is_like(self, other: &Difference) -> bool {
+        self.marks.typed.is_some()
+            && (other.marks.typed, other.units > 0) == (self.marks.typed, self.units > 0)
+    }
+
+    fn trace(self) -> Option<Trace> {
+        self.marks.typed.map(|quantity| Trace::Typed { quantity, is_raise: self.units > 0 })
+    }
+}
+
+impl State {
+    /// The other shops' listings that show the stock of this one.
+    fn siblings(&self, place: &Place) -> Vec<(Place, Listing)> {
+        let listing = self.data.listing_at(place).unwrap_or_default();
+        let known = self.data.channels.get(place.0.channel());
+        let location = known.and_then(|known| known.sources_of(&listing).first());
+        let all = location.into_iter().flat_map(|location| self.listed_at(&place.1, location));
+        let others =
+            all.filter(|other| other != place && !self.data.shows_on_hand(other.0.channel()));
+        others.filter_map(|other| self.data.listing_at(&other).map(|of| (other, of))).collect()
+    }
+
+    /// Adds an event to a listing, unless its channel overwrites edits.
+    pub(crate) fn trace(&mut self, place: &Place, trace: Trace) {
+        if self.data.edit_mode(place.0.channel()) != EditMode::Overwrite {
+            let now = self.data.now;
+            self.change_listing(place, |listing| listing.traces.add(trace, now));
+        }
+    }
+
+    /// Records a quantity that the channel reported by itself.
+    pub(crate) fn note_reported(
+        &mut self,
+        work: &mut Work,
+        place: &Place,
+        quantity: i64,
+        version: Millis,
+    ) {
+        let tell = |of: &mut Listing| (of.tell(quantity, version), of.unexplained.drifting() != 0);
+        let Some((is_expected, differs)) = self.change_listing(place, tell) else { return };
+        if !is_expected {
+            work.touch(&place.1, None);
+        }
+        if !is_expected || differs {
+            self.trace(place, Trace::Reported);
+        }
+    }
+
+    /// Judges the news of a reading. It did not find the `unseen` units of open sales gone.
+    pub(super) fn review_reading(
+        &mut self,
+        work: &mut Work,
+        place: &Place,
+        before: &Listing,
+        unseen: i64,
+    ) {
+        let (now, channel) = (work.stamp.now, place.0.channel());
+        let mode = self.data.edit_mode(channel);
+        if mode == EditMode::Overwrite {
+            return;
+        }
+        let Some(listing) = self.data.listing_at(place).filter(|of| !of.uncounted) else { return };
+        let is_certain = before.unanswered.is_none() && before.late.is_none();
+        if unseen >= DRIFT_MIN
+            && is_certain
+            && before.traces.time_of(Trace::LateSales, now).is_some()
+        {
+            // During an outage, sales have used up a typed delivery. Or these orders never lowered the shop.
+            let edit = Edit { units: unseen, found_at: now, ..Edit::default() };
+            self.list_drift(work, place, edit.doubted(Some(EditDoubt::Orders)), false);
+        }
+        let is_new =
+            |found: &Difference| found.since == now && !before.unexplained.found().contains(found);
+        let Some(found) = listing.unexplained.edits().find(|found| is_new(found)) else { return };
+        let (edit, siblings) = (Edit::default().and(found), self.siblings(place));
+        let updated = before.known_at().max(now.saturating_sub(ECHO_WITHIN_MS));
+        let mut typed = siblings.iter().filter_map(|(_, of)| of.traces.time_of(edit.trace()?, now));
+        if typed.any(|at| updated <= at) {
+            self.change_listing(place, |listing| listing.unexplained.forget_edits(is_new));
+            return;
+        }
+        let has_like = |of: &Listing| of.unexplained.edits().any(|found| edit.is_like(found));
+        let has_twin = siblings.iter().any(|(_, of)| has_like(of));
+        let target =
+            self.data.allocation(channel, &place.0.name(&place.1)).map(|of| of.available_to_sell);
+        let is_ahead_of_push = edit.marks.typed == target && before.unexplained.drifting() == 0;
+        let is_echo = is_ahead_of_push || has_like(before) || doubts::is_echo(before, edit, now);
+        let doubt = self.doubt_of(place, &listing, edit).or(is_echo.then_some(EditDoubt::Repeated));
+        let is_carried = mode == EditMode::Accept && edit.units > 0 && doubt.is_none();
+        self.change_listing(place, |listing| {
+            for Difference { marks, .. } in listing.unexplained.edits_mut().filter(|of| is_new(of))
+            {
+                (marks.has_twin, marks.doubt, marks.is_carried) = (has_twin, doubt, is_carried);
+            }
+        });
+        // A restored shop reports nothing. Only its other listings show that this raise is one of many.
+        if is_carried && self.data.channels.get(channel).is_some_and(|of| of.edits.is_quiet(now)) {
+            self.reconcile(work, channel, MINUTE_MS);
+        }
+    }
+
+    /// Records an edit, or lists it for a person.
+    pub(super) fn judge_edit(
+        &mut self,
+        work: &mut Work,
+        place: &Place,
+        listing: &Listing,
+        mut edit: Edit,
+    ) {
+        let (now, channel) = (work.stamp.now, place.0.channel());
+        let mode =
+            if listing.uncounted { EditMode::Overwrite } else { self.data.edit_mode(channel) };
+        if mode == EditMode::Overwrite {
+            return self.list_drift(work, place, edit, false);
+        }
+        let mut twins = self.siblings(place);
+        twins.retain(|(_, of)| of.unexplained.edits().any(|found| edit.is_like(found)));
+        // An order has explained the twin, so this number is a copy of that sale.
+        let is_copy = edit.marks.has_twin && twins.is_empty();
+        edit = edit.doubted(self.doubt_of(place, listing, edit));
+        edit = edit.doubted(is_copy.then_some(EditDoubt::Repeated));
+        for (twin, _) in twins {
+            self.change_listing(&twin, |of| {
+                of.unexplained.forget_edits(|found| edit.is_like(found));
+            });
+        }
+        if let Some(trace) = edit.trace() {
+            self.trace(place, trace);
+        }
+        let is_accepted = mode == EditMode::Accept && edit.marks.doubt.is_none();
+        if is_accepted && self.accept_edit(work, place, edit) {
+            return;
+        }
+        let is_large =
+            edit.size() <= -DRIFT_MIN || edit.marks.typed.is_some_and(|typed| typed <= 0);
+        // A program that empties one shop must not close the others.
+        let known = self.data.channels.get(channel);
+        let is_emptied =
+            known.is_some_and(|of| of.second_writer.fell_within(of.patience_ms(), now));
+        self.list_drift(work, place, edit, is_large && !is_emptied);
+    }
+
+    /// Relates the open units of an order to the edits of its listing.
+    pub(super) fn note_open_units(&mut self, place: &Place, units: i64, occurred: Millis) {
+        let (now, channel) = (self.data.now, place.0.channel());
+        if self.dues.wakes.count(channel) > 0 {
+            self.change_listing(place, |listing| listing.note_masking(units, occurred));
+        }
+        if self.data.edit_mode(channel) == EditMode::Overwrite {
+            return;
+        }
+        self.replace_by_order(place, units, occurred);
+        let since = self.data.channels.get(channel).map_or(now, |known| known.since);
+        let is_late = (since..now.saturating_sub(MINUTE_MS)).contains(&occurred);
+        if units < 0 && is_late && self.data.awaits_orders().is_none() {
+            self.trace(place, Trace::LateSales);
+        }
+    }
+}

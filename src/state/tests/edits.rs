@@ -1,0 +1,553 @@
+//! Promise: an edit in a shop's admin counts once, with its true size. Nothing else that changes a shop creates stock.
+
+use std::collections::BTreeMap;
+
+use proptest::prelude::*;
+use state::Reply;
+use state::allocation::Mode;
+use state::allocation::policy::Each;
+use state::changes::{
+    ChangeHeader, ChangeRows, ChangeStep, CountedLevel, FeedEvent, FeedSettings, FeedSource,
+};
+use state::channel::Definition;
+use state::command::reply::PushStep;
+use state::command::{Command, Fact, Settled};
+use state::ledger::MovementKind;
+use state::limits::{DAY_MS, SECOND_MS};
+use state::listing::EditDoubt;
+use state::sync::drift::ShopDecision;
+use state::sync::edits::EditMode::{self, Accept, Ask, Overwrite};
+
+use crate::common::{self, Node, START, cases, delivery, image, policy, request, segment};
+
+const SHOPS: [&str; 2] = ["a", "b"];
+
+/// Two `WooCommerce` shops, and their node. Actions concern the SKU `sku`.
+struct Shops {
+    node: Node,
+    sku: String,
+    shown: BTreeMap<String, [i64; 2]>,
+    /// The orders that the next poll finds.
+    orders: [Vec<Fact>; 2],
+    deliveries: u64,
+}
+
+impl Shops {
+    fn with(edits: EditMode, skus: usize, units: i64) -> Self {
+        let node = Node { now: START, ..Node::default() };
+        let (sku, shown, orders, deliveries) = Default::default();
+        let mut shops = Self { node, sku, shown, orders, deliveries };
+        for name in SHOPS {
+            let definition = Definition { edits, ..Definition::new("woocommerce", "main") };
+            shops.node.apply(Command::PutChannel { name: name.into(), definition });
+            shops.node.apply(Command::Claim { channel: name.into(), node: 1 });
+        }
+        for sku in (0..skus).map(|n| format!("P-{n}")) {
+            shops.node.apply(common::movements(vec![request(
+                &sku,
+                MovementKind::Receipt,
+                &sku,
+                units,
+            )]));
+            shops.node.apply(common::counted(&sku, units));
+            shops.node.apply(common::map(&sku, &SHOPS));
+            shops.shown.insert(sku, [units; 2]);
+        }
+        shops.each(Self::sync);
+        shops.node.now += DAY_MS;
+        shops
+    }
+
+    fn new(edits: EditMode) -> Self {
+        Self::with(edits, 1, 10)
+    }
+
+    fn each(&mut self, act: impl Fn(&mut Self)) {
+        for sku in self.shown.clone().into_keys() {
+            self.sku = sku;
+            act(self);
+        }
+    }
+
+    fn shown(&mut self) -> &mut [i64; 2] {
+        self.shown.get_mut(&self.sku).unwrap()
+    }
+
+    fn deliver(&mut self, shop: usize, facts: Vec<Fact>) {
+        self.deliveries += 1;
+        self.node.now += 1;
+        let delivery = delivery(&self.deliveries.to_string(), SHOPS[shop], self.node.now, facts);
+        self.node.apply(Command::Segment(segment(1, self.deliveries, vec![delivery])));
+    }
+
+    /// Types a quantity, and has the shop report it.
+    fn set(&mut self, shop: usize, quantity: i64) {
+        self.shown()[shop] = quantity;
+        let (listing, version) = (format!("{}/{}", SHOPS[shop], self.sku), self.node.now);
+        self.deliver(
+            shop,
+            vec![Fact::Shown { listing, sku: None, location: None, quantity, version }],
+        );
+    }
+
+    fn edit(&mut self, shop: usize, quantity: i64) {
+        self.set(shop, quantity);
+        self.rest();
+    }
+
+    fn sell(&mut self, shop: usize, units: i64) {
+        self.shown()[shop] -= units;
+        self.node.now += 1;
+        let now = self.node.now;
+        self.orders[shop].push(image(&now.to_string(), now, &[("1", Some(&self.sku), units)]));
+    }
+
+    fn receive(&mut self, units: i64) {
+        let receipt =
+            request(&self.node.index.to_string(), MovementKind::Receipt, &self.sku, units);
+        self.node.apply(common::movements(vec![receipt]));
+    }
+
+    fn poll(&mut self, shop: usize) {
+        let mut facts = std::mem::take(&mut self.orders[shop]);
+        facts.push(Fact::Looked { began: self.node.now });
+        self.deliver(shop, facts);
+    }
+
+    fn step(&mut self, shop: usize, sku: &str) -> bool {
+        self.node.now += 1;
+        let epoch = self.node.state.data().channels[SHOPS[shop]].owner.unwrap().epoch;
+        let (reply, _) = self.node.apply(common::intend(SHOPS[shop], epoch, sku));
+        let Reply::Intended(mut steps) = reply else { panic!("{reply:?}") };
+        let Some(next) = steps.pop() else { return false };
+        let shown = &mut self.shown.get_mut(sku).unwrap()[shop];
+        let read = *shown;
+        let (revision, result) = if let PushStep::Push { quantity, from, revision } = next.step {
+            *shown = (quantity - (from - read).max(0)).max(0);
+            (
+                revision,
+                if read == from {
+                    Settled::Confirmed
+                } else {
+                    Settled::Followed { read, quantity: *shown }
+                },
+            )
+        } else {
+            (0, Settled::Observed(read))
+        };
+        self.node.apply(common::settle(
+            SHOPS[shop],
+            (epoch, self.node.index),
+            sku,
+            revision,
+            result,
+        ));
+        true
+    }
+
+    fn sync(&mut self) {
+        for sku in self.shown.clone().into_keys() {
+            let is_done = |_| [0, 1].map(|shop| self.step(shop, &sku)) == [false; 2];
+            assert!((0..30).any(is_done), "the pushes never end");
+        }
+    }
+
+    fn rest(&mut self) {
+        for seconds in [1, 8, 3, 11, 11] {
+            self.sync();
+            self.node.apply(Command::Tick);
+            self.sync();
+            self.node.now += seconds * SECOND_MS;
+            (0..2).for_each(|shop| self.poll(shop));
+        }
+        self.sync();
+    }
+
+    fn decide(&mut self, accept: bool) {
+        let through = self.node.state.data().drifts.last();
+        self.node.apply(Command::DecideAll(ShopDecision { channel: "a".into(), through, accept }));
+        self.rest();
+    }
+
+    fn change(&mut self, step: ChangeStep) {
+        self.node.apply(Command::Change { step, token: None });
+    }
+
+    fn undo(&mut self) {
+        let newest = *self.node.state.data().changes.known().keys().next_back().unwrap();
+        self.change(ChangeStep::Undo(newest));
+        self.rest();
+    }
+
+    fn available(&self) -> i64 {
+        self.node.state.data().available(&self.sku, "main")
+    }
+
+    fn drifts(&self) -> Vec<(i64, Option<EditDoubt>)> {
+        let all = self.node.state.data().drifts.known().entries().iter();
+        all.map(|(_, drift)| (drift.units, drift.edits.doubt)).collect()
+    }
+
+    /// Asserts that the ledger and both shops have these units.
+    #[track_caller]
+    fn assert(&mut self, units: i64, drifts: &[(i64, Option<EditDoubt>)]) {
+        assert_eq!(
+            (self.available(), *self.shown(), &self.drifts()[..]),
+            (units, [units; 2], drifts)
+        );
+        self.node.check().unwrap();
+    }
+}
+
+#[test]
+fn an_accepted_edit_names_its_shop_and_can_be_undone() {
+    for typed in [0, 9, 34] {
+        let mut shops = Shops::new(Accept);
+        shops.set(0, typed);
+        shops.sync();
+        assert_eq!(*shops.shown(), [typed, typed.min(10)], "while it is judged");
+        shops.rest();
+        shops.assert(typed, &[]);
+        assert_eq!(shops.node.movements.last().unwrap().channel.as_deref(), Some("a"));
+        shops.undo();
+        shops.assert(10, &[]);
+    }
+}
+
+// The reading shows the edit less the sale. The edit, the sale, its order and the reading come in every order.
+#[test]
+fn an_edit_during_a_sale_keeps_its_size() {
+    for steps in ["espr", "esrp", "ersp", "sper", "srep", "serp", "srerp"] {
+        for (seller, units) in [(0, 20), (0, -1), (0, -5), (1, 20), (1, -1), (1, -5)] {
+            let mut shops = Shops::new(Accept);
+            for step in steps.chars() {
+                let shown = shops.shown()[0];
+                match step {
+                    'e' => shops.set(0, shown + units),
+                    's' => shops.sell(seller, 2),
+                    'p' => shops.poll(seller),
+                    _ => shops.sync(),
+                }
+            }
+            println!("{steps}, sold in {seller}, {units:+}");
+            shops.rest();
+            shops.assert(8 + units, &[]);
+        }
+    }
+}
+
+#[test]
+fn a_push_carries_a_raise_along() {
+    let mut shops = Shops::new(Accept);
+    shops.shown()[0] = 30;
+    shops.sell(1, 1);
+    shops.poll(1);
+    shops.sync();
+    assert_eq!(*shops.shown(), [29, 9]);
+    shops.edit(0, 49);
+    shops.assert(49, &[]);
+}
+
+// After the outage, the orders come before the reading, or with the poll that ends its wait.
+#[test]
+fn a_delivery_during_an_outage_is_not_lost_in_its_sales() {
+    for (delivered, is_polled_first) in [(20, true), (20, false), (5, true), (5, false)] {
+        let mut shops = Shops::new(Accept);
+        shops.sell(0, 8);
+        shops.node.now += 3_600 * SECOND_MS;
+        shops.set(0, 2 + delivered);
+        if !is_polled_first {
+            shops.sync();
+            shops.node.now += 30 * SECOND_MS;
+        }
+        shops.poll(0);
+        shops.rest();
+        if delivered < 8 {
+            shops.assert(2, &[(delivered, Some(EditDoubt::Orders))]);
+            shops.decide(true);
+        }
+        shops.assert(2 + delivered, &[]);
+    }
+}
+
+#[test]
+fn only_an_earlier_order_replaces_an_accepted_edit() {
+    let mut shops = Shops::new(Accept);
+    shops.sell(0, 2);
+    let late = std::mem::take(&mut shops.orders[0]);
+    shops.edit(0, 5);
+    shops.sell(0, 1);
+    shops.poll(0);
+    assert_eq!(shops.available(), 4);
+    shops.deliver(0, late);
+    assert_eq!(shops.available(), 4);
+    shops.rest();
+    shops.assert(4, &[]);
+    shops.undo();
+    shops.assert(7, &[]);
+}
+
+// Without a list of orders, each sale would pass for an edit.
+#[test]
+fn nothing_is_accepted_while_orders_cannot_be_read() {
+    let mut shops = Shops::new(Accept);
+    shops.sell(0, 4);
+    shops.set(0, 6);
+    shops.sync();
+    shops.node.now += DAY_MS;
+    shops.sync();
+    assert_eq!((shops.available(), *shops.shown()), (10, [6; 2]));
+    shops.rest();
+    shops.assert(6, &[]);
+}
+
+#[test]
+fn the_same_number_in_two_shops_counts_once() {
+    for (typed, is_reported) in [(30, true), (30, false), (4, true), (4, false), (0, true)] {
+        let mut shops = Shops::new(Accept);
+        shops.shown()[1] = typed;
+        if is_reported {
+            shops.set(1, typed);
+        }
+        shops.edit(0, typed);
+        shops.assert(typed, &[]);
+    }
+}
+
+#[test]
+fn a_delivery_that_is_typed_and_received_counts_once() {
+    let asked = [(24, Some(EditDoubt::Received))];
+    for (steps, drifts) in [("twr", &asked[..]), ("rwt", &asked), ("tr", &[])] {
+        let mut shops = Shops::new(Accept);
+        for step in steps.chars() {
+            let shown = shops.shown()[0];
+            match step {
+                't' => shops.set(0, shown + 24),
+                'r' => shops.receive(24),
+                _ => shops.rest(),
+            }
+            shops.sync();
+        }
+        shops.rest();
+        shops.assert(34, drifts);
+    }
+    let mut shops = Shops::new(Accept);
+    shops.set(0, 34);
+    shops.sync();
+    shops.receive(50);
+    shops.rest();
+    shops.assert(84, &[]);
+}
+
+#[test]
+fn a_barcode_is_never_on_sale() {
+    let mut shops = Shops::new(Accept);
+    shops.set(0, 40_123_455);
+    shops.sync();
+    shops.assert(10, &[]);
+    shops.rest();
+    shops.decide(true);
+    shops.assert(10, &[(40_123_445, Some(EditDoubt::Implausible))]);
+    shops.edit(0, 12);
+    shops.assert(12, &[]);
+}
+
+#[test]
+fn an_echo_of_our_numbers_moves_no_stock() {
+    // The app writes the number from before our push, or copies the other shop's before we do.
+    for (echo, is_late) in [(10, true), (9, false)] {
+        let mut shops = Shops::new(Accept);
+        shops.sell(1, 1);
+        shops.poll(1);
+        if is_late {
+            shops.rest();
+        }
+        shops.edit(0, echo);
+        shops.assert(9, &[(if is_late { 1 } else { -1 }, Some(EditDoubt::Repeated))]);
+    }
+}
+
+#[test]
+fn a_loop_with_another_app_ends() {
+    let (mut fixed, mut adding) = (Shops::new(Accept), Shops::new(Accept));
+    for _ in 0..6 {
+        fixed.edit(0, 15);
+        fixed.sell(0, 1);
+        fixed.rest();
+        fixed.node.now += DAY_MS;
+        let shown = adding.shown()[1];
+        adding.edit(0, shown + 5);
+    }
+    fixed.assert(9, &[(5, Some(EditDoubt::Repeated))]);
+    adding.assert(20, &[(5, Some(EditDoubt::Repeated))]);
+}
+
+#[test]
+fn an_import_is_one_decision_and_one_change() {
+    for typed in [25, 4] {
+        let mut shops = Shops::with(Accept, 12, 10);
+        shops.each(|shops| shops.set(0, typed));
+        shops.rest();
+        assert_eq!(shops.drifts(), [(typed - 10, Some(EditDoubt::Many)); 12]);
+        assert_eq!(*shops.shown(), [typed.min(10); 2]);
+        assert_eq!(shops.node.state.data().channels["a"].second_writer.seen_at, None);
+        shops.decide(true);
+        shops.each(|shops| shops.assert(typed, &[]));
+        shops.undo();
+        shops.each(|shops| shops.assert(10, &[]));
+    }
+}
+
+#[test]
+fn a_program_that_empties_a_shop_closes_no_other() {
+    let mut shops = Shops::with(Accept, 12, 10);
+    shops.each(|shops| shops.set(0, 0));
+    shops.rest();
+    shops.assert(10, &[(-10, Some(EditDoubt::Many)); 12]);
+}
+
+// The push of a sale finds the first old quantity, long before the next check of all listings.
+#[test]
+fn a_restored_shop_creates_no_stock() {
+    let mut shops = Shops::with(Accept, 4, 10);
+    shops.each(|shops| shops.shown()[0] = 17);
+    shops.sell(1, 1);
+    shops.rest();
+    shops.assert(9, &[(7, Some(EditDoubt::Many)); 4]);
+    let mut typed = Shops::with(Accept, 4, 10);
+    typed.each(|shops| shops.set(0, 17));
+    typed.rest();
+    typed.assert(17, &[]);
+}
+
+#[test]
+fn a_listing_that_shows_a_part_is_asked_about() {
+    let weights = [("a", 1), ("b", 1)];
+    let mut capped = policy(Mode::Shared, &weights, &[]);
+    capped.max = Each::All(5);
+    for (policy, shown) in [(capped, 10), (policy(Mode::Split, &weights, &[]), 7)] {
+        let mut shops = Shops::new(Accept);
+        shops.node.apply(common::put_policies(vec![policy]));
+        shops.rest();
+        shops.edit(0, 2);
+        assert_eq!(shops.drifts(), [(-3, Some(EditDoubt::Partial))]);
+        assert_eq!((shops.available(), shops.shown().iter().sum()), (10, shown));
+        shops.node.check().unwrap();
+        shops.decide(false);
+        assert_eq!(*shops.shown(), [5, 5]);
+    }
+}
+
+#[test]
+fn a_location_of_a_feed_is_asked_about() {
+    let mut shops = Shops::new(Accept);
+    let settings = FeedSettings {
+        source: FeedSource::Upload([0; 32]),
+        every_ms: None,
+        reading: String::new(),
+        zeroes_missing: false,
+        creates_skus: false,
+        is_trusted: false,
+        follows_private_redirects: false,
+    };
+    shops.change(ChangeStep::Feed("3pl".into(), FeedEvent::Put(settings)));
+    shops.change(ChangeStep::Begin(ChangeHeader {
+        rows: 1,
+        feed: Some("3pl".into()),
+        ..ChangeHeader::default()
+    }));
+    let seen = shops.node.state.data().standing_count("P-0", "main").map_or(0, |count| count.index);
+    let row = CountedLevel {
+        id: "1".into(),
+        sku: "P-0".into(),
+        location: "main".into(),
+        difference: 0,
+        seen,
+        at: None,
+    };
+    shops.change(ChangeStep::Piece {
+        change: shops.node.index,
+        through: 1,
+        rows: ChangeRows::Levels(vec![row]),
+    });
+    shops.edit(0, 30);
+    shops.assert(10, &[(20, Some(EditDoubt::Managed))]);
+}
+
+#[test]
+fn ask_keeps_a_larger_lowering_off_sale() {
+    for (units, typed, meanwhile) in [(10, 8, 10), (10, 7, 7), (2, 0, 0), (10, 30, 10)] {
+        for accept in [true, false] {
+            let mut shops = Shops::with(Ask, 1, units);
+            shops.edit(0, typed);
+            assert_eq!((shops.available(), *shops.shown()), (units, [meanwhile; 2]));
+            shops.decide(accept);
+            shops.assert(if accept { typed } else { units }, &[]);
+        }
+    }
+}
+
+#[test]
+fn withheld_units_return_without_a_decision() {
+    let ends: [fn(&mut Shops); 2] =
+        [|shops| shops.set(0, 10), |shops| shops.node.now += 91 * DAY_MS];
+    for end in ends {
+        let mut shops = Shops::new(Ask);
+        shops.edit(0, 0);
+        end(&mut shops);
+        shops.rest();
+        shops.assert(10, &[]);
+    }
+}
+
+// Each edit is set back to 10 before the next. Then one unit is sold.
+#[test]
+fn the_shop_is_right_means_what_the_person_typed() {
+    for (typed, meant) in
+        [([34, 20], 44), ([30, 30], 30), ([9, 8], 7), ([3, 2], 2), ([30, 0], 0), ([0, 0], 0)]
+    {
+        let mut shops = Shops::new(Overwrite);
+        for quantity in typed {
+            shops.edit(0, quantity);
+        }
+        shops.sell(0, 1);
+        shops.rest();
+        shops.decide(true);
+        assert_eq!(
+            (shops.available(), shops.shown()[0]),
+            (meant - 1, (meant - 1).max(0)),
+            "{typed:?}"
+        );
+    }
+}
+
+proptest! {
+    #![proptest_config(cases(60))]
+
+    // Each round has one edit among sales, polls and pushes. Its size is none that these sales could hide or copy.
+    #[test]
+    fn the_ledger_follows_the_shelf(
+        rounds in proptest::collection::vec(
+            (proptest::collection::vec((0..4, 0..2usize), 0..12), 0..12usize, 0..2usize, prop_oneof![-60..-30i64, 30..60i64]),
+            1..4,
+        ),
+    ) {
+        let (mut shops, mut shelf) = (Shops::with(Accept, 1, 500), 500);
+        for (mut steps, at, edited, units) in rounds {
+            steps.insert(at.min(steps.len()), (4, edited));
+            for (step, shop) in steps {
+                let shown = shops.shown()[shop];
+                match step {
+                    0 => { shops.sell(shop, 2); shelf -= 2; }
+                    1 => shops.poll(shop),
+                    2 => shops.sync(),
+                    3 => shops.set(shop, shown),
+                    _ => { shops.set(shop, shown + units); shelf += units; }
+                }
+            }
+            shops.rest();
+            shops.assert(shelf, &[]);
+            shops.node.now += 2 * DAY_MS;
+        }
+    }
+}
