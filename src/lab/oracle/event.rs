@@ -157,6 +157,13 @@ pub enum StockEvent {
         /// Its new quantity, held units included.
         quantity: Units,
     },
+    /// Stock was delivered or broke, and a person changed one offer by as many units. Nothing else tells the hub.
+    Typed {
+        /// The channel.
+        channel: String,
+        /// The number of units. Negative if they are gone.
+        units: Units,
+    },
     /// Another program changed this offer along with many others of its channel. There is no webhook about it.
     Overwritten {
         /// The channel.
@@ -210,6 +217,7 @@ impl StockEvent {
             | Self::Set { channel, .. }
             | Self::Unconfirmed { channel, .. }
             | Self::Edited { channel, .. }
+            | Self::Typed { channel, .. }
             | Self::Overwritten { channel, .. }
             | Self::Noticed { channel }
             | Self::Refused { channel }

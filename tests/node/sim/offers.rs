@@ -144,3 +144,11 @@ fn audits_among_sales_report_the_wrong_offers_and_no_others() {
     let troubles = "calm,queue+unpaid+limit+omitted+lag+writer+copies+flash";
     assert_reached(1, &format!("--sales 1 --audit-every 100 --troubles {troubles}"));
 }
+
+// A sale that passes for a breakage comes off twice, and one that hides a part of a delivery loses units for good. A few
+// histories are ambiguous, so the seeds are fixed.
+#[test]
+fn accepted_edits_create_and_lose_no_unit() {
+    let (is_reached, said) = sell(1, "--seeds 2 --sales 1 --modes shared --troubles edits");
+    assert!(is_reached, "{said}");
+}

@@ -163,6 +163,10 @@ impl Judge {
             StockEvent::Adjusted { units } => {
                 self.change(at, item, *units, &adjusted, |stock| stock.add(None, *units));
             }
+            StockEvent::Typed { channel, units } => {
+                let cut = Cut { by: Some(channel), ..adjusted };
+                self.change(at, item, *units, &cut, |stock| stock.add(None, *units));
+            }
             StockEvent::Stored { .. }
             | StockEvent::Announced { .. }
             | StockEvent::Committed { .. } => {

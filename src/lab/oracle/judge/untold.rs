@@ -130,6 +130,10 @@ impl Judge {
                     None => vec![untold(Excuse::Edited, leeway, reach, at + FOUND_MS)],
                 }
             }
+            StockEvent::Typed { units, .. } => {
+                let until = at + FOUND_MS + self.listed_within.get(channel).unwrap_or(&0);
+                vec![untold(Excuse::Edited, Leeway::of_change(units), Reach::All, until)]
+            }
             StockEvent::Overwritten { quantity, .. } => {
                 let by = edited_by(quantity);
                 let written =

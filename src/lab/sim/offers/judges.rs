@@ -44,6 +44,9 @@ fn judge(
             }
         }
     }
+    for kind in KINDS.iter().filter(|kind| !are_meant(kind)) {
+        judge.lists_within(kind.name, LISTED_WITHIN_MS);
+    }
     let (name, within) = LISTS_ONCE_PAID;
     judge.lists_within(name, within);
     for (item, units) in opening {
@@ -86,7 +89,8 @@ impl Judges {
         {
             self.on_hand.take(at, item, &StockEvent::Received { units: *units });
         }
-        let channel = event.channel();
+        // Typed units are on hand too.
+        let channel = event.channel().filter(|_| !matches!(event, StockEvent::Typed { .. }));
         let is_of = |shows_on_hand: bool| {
             let is_named = |kind: &&StorefrontKind| {
                 channel.is_some_and(|name| judged_channels(kind).iter().any(|known| known == name))

@@ -14,12 +14,14 @@
 //! | `audits` | the nodes' audits as the judges learn of them |
 //! | `telling` | webhooks on their way |
 //! | `troubles` | what goes wrong in a run |
+//! | `edits` | a merchant who works in the shops' admins |
 //! | `warehouses` | several warehouses, and goods that are on their way |
 //! | `plain` | the yardstick: a simple hub that sets the newest target at each event |
 //! | `table` | the printed table |
 
 mod api;
 mod audits;
+mod edits;
 mod judges;
 mod kinds;
 mod order;
@@ -124,6 +126,9 @@ impl Scene {
         if self.troubles.has(Trouble::Faults) {
             // An edit by hand may be an order until marketplaces have listed theirs, and until buyers must have paid.
             &[60, 660, 900, 4_320]
+        } else if self.troubles.has(Trouble::Edits) {
+            // All excuses have ended by the last look, so a unit that was created or lost fails the run.
+            &[60, 960]
         } else if self.troubles.is_calm() {
             &[30, 60]
         } else {
@@ -172,6 +177,9 @@ fn config(scene: Scene) -> Result<Config, String> {
              api = {{ base_url = \"https://{name}.invalid\", refresh_token = \"unused\", \
              location_id = \"{WAREHOUSE}\" }}\n"
         );
+        if scene.troubles.has(Trouble::Edits) && edits::EDITED.contains(&kind.shop) {
+            text += "edits = \"accept\"\n";
+        }
         if layout.sells_from(kind) != [LOCATION] {
             let _ = writeln!(text, "sells_from = {:?}", layout.sells_from(kind));
         }
@@ -381,6 +389,9 @@ fn act(sim: &Sim, n: usize, event: &Happening, layout: Layout) {
             });
         }
         Happening::Receipt { sku, units } => receive(sim, n, (sku, units), layout.preorders),
+        // This edit would be a mistake, which a shop that accepts edits cannot know.
+        Happening::Edit { .. } if sim.with(|world| world.fronts().troubles.has(Trouble::Edits)) => {
+        }
         Happening::Edit { shop, sku, by } => sim.with(|world| {
             let now = world.now;
             world.fronts().edit(now, shop, &sku_name(sku), by);

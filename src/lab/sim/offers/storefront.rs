@@ -7,9 +7,12 @@ use marketplace::{
     ComparedRow, OrderBook, OriginalOrder, SaleWay, SettingManner, ShopItem, ShopKind, ShopOptions,
 };
 use oracle::{JudgedItem, StockEvent, Webhook};
+use state::command::Fact;
 
 use super::judges::Judges;
-use super::kinds::{COUNTER, KINDS, StorefrontKind, judged_as, judged_channels, offer_at, offers};
+use super::kinds::{
+    COUNTER, KINDS, StorefrontKind, judged_as, judged_channels, offer_at, offers, place_of,
+};
 use super::order::StorefrontOrder;
 use super::plain::PlainHub;
 use super::troubles::{Trouble, Troubles};
@@ -272,7 +275,7 @@ impl Storefronts {
             Some(_) => StockEvent::Held { channel, units, webhook },
         });
         let is_at_counter = order.as_ref().filter(|order| order.item.location == COUNTER);
-        if let Some(order) = is_at_counter.filter(|_| self.troubles.has(Trouble::Faults)) {
+        if let Some(order) = is_at_counter.filter(|_| self.troubles.loses_webhooks()) {
             for (location, units) in [(LOCATION, units), (COUNTER, -units)] {
                 let channel = self.shop(shop).kind.name.into();
                 let event = StockEvent::Unplaced { channel, units, webhook };
@@ -417,6 +420,23 @@ impl Storefronts {
         }
         let (names, until) = (judged_channels(self.shop(shop).kind), until - self.began);
         self.judges.each(|judge| names.iter().for_each(|name| judge.stalls(name, until)));
+    }
+
+    /// A person adds delivered units to an offer, or takes broken ones off. Returns the fact of its webhook.
+    pub(super) fn type_in(
+        &mut self,
+        now: u64,
+        shop: usize,
+        offer: &str,
+        units: i64,
+    ) -> Option<Fact> {
+        let storefront = self.shop(shop);
+        let quantity = Some(storefront.shows(offer)? + units).filter(|quantity| *quantity >= 0)?;
+        storefront.show(offer, quantity, now);
+        let location = place_of(storefront.kind, offer).map(Into::into);
+        let version = storefront.clock(now).cast_unsigned();
+        self.judge_offer(now, shop, offer, |channel| StockEvent::Typed { channel, units });
+        Some(Fact::Shown { listing: offer.into(), sku: None, location, quantity, version })
     }
 
     /// A person edits a quantity at the marketplace.

@@ -30,7 +30,7 @@ pub(crate) struct OfferOptions {
           value_parser = [SHARED, SPLIT], requires = "offers")]
     modes: Vec<String>,
     /// With --offers: what goes wrong, with a run for each: calm, faults, scarce, queue, unpaid, restock, limit,
-    /// omitted, lag, writer, copies or flash. Join several with + for one run: `queue+unpaid`.
+    /// omitted, lag, writer, copies, flash or edits. Join several with + for one run: `queue+unpaid`.
     #[arg(long, value_delimiter = ',', default_values = ["calm", "faults"],
           value_parser = Troubles::parse, requires = "offers")]
     troubles: Vec<Troubles>,

@@ -5,6 +5,7 @@ use std::time::Duration;
 use channels::{Parsed, Understood};
 use marketplace::ShopKind;
 use oracle::Webhook;
+use state::command::Fact;
 use tokio::time::sleep;
 
 use super::order::StorefrontOrder;
@@ -27,7 +28,7 @@ pub(super) fn fate(world: &mut World, shop: usize) -> Webhook {
     let (drawn, late) = (world.dice.below(1_000), 3_000 + world.dice.below(17_000));
     let until_queue_runs = QUEUE_RUNS_EVERY_MS - world.now % QUEUE_RUNS_EVERY_MS;
     let fronts = world.fronts();
-    let may_fail = fronts.troubles.has(Trouble::Faults);
+    let may_fail = fronts.troubles.loses_webhooks();
     let is_queued =
         fronts.troubles.has(Trouble::Queue) && fronts.shop(shop).kind.shop == ShopKind::WooCommerce;
     if may_fail && drawn < LOST {
@@ -50,25 +51,48 @@ pub(super) fn tell(
     webhook: Webhook,
 ) {
     let Some(order) = order else { return };
-    let wait = match webhook {
-        Webhook::Prompt => world.between(500, 1_500),
-        Webhook::Late(after) => Duration::from_millis(after),
-        Webhook::Lost => return,
-    };
+    let Some(wait) = delay(world, webhook) else { return };
     let sim = sim.clone();
     task::spawn(async move {
         sleep(wait).await;
-        if sim.with(|world| plainly(world.fronts(), shop, &order)) {
-            return;
-        }
-        for _ in 0..TRIES {
-            let n = sim.with(|world| world.any(NODES));
-            if attempt(&sim, n, shop, &order).await {
-                return;
-            }
-            sleep(Duration::from_secs(1)).await;
+        if !sim.with(|world| plainly(world.fronts(), shop, &order)) {
+            send(&sim, shop, &order.facts(), &order.body()).await;
         }
     });
+}
+
+/// Sends the new quantity of an offer to the nodes.
+pub(super) fn tell_quantity(
+    sim: &Sim,
+    world: &mut World,
+    shop: usize,
+    fact: Fact,
+    webhook: Webhook,
+) {
+    let Some(wait) = delay(world, webhook) else { return };
+    let (sim, body) = (sim.clone(), format!("{fact:?}"));
+    task::spawn(async move {
+        sleep(wait).await;
+        send(&sim, shop, &[fact], body.as_bytes()).await;
+    });
+}
+
+fn delay(world: &mut World, webhook: Webhook) -> Option<Duration> {
+    match webhook {
+        Webhook::Prompt => Some(world.between(500, 1_500)),
+        Webhook::Late(after) => Some(Duration::from_millis(after)),
+        Webhook::Lost => None,
+    }
+}
+
+async fn send(sim: &Sim, shop: usize, facts: &[Fact], body: &[u8]) {
+    for _ in 0..TRIES {
+        let n = sim.with(|world| world.any(NODES));
+        if attempt(sim, n, shop, facts, body).await {
+            return;
+        }
+        sleep(Duration::from_secs(1)).await;
+    }
 }
 
 /// Passes an order to the yardstick. Returns false if the run has nodes instead.
@@ -79,7 +103,7 @@ fn plainly(fronts: &mut Storefronts, shop: usize, order: &StorefrontOrder) -> bo
 }
 
 /// Sends a webhook to a node. Returns true if it answered 200.
-async fn attempt(sim: &Sim, n: usize, shop: usize, order: &StorefrontOrder) -> bool {
+async fn attempt(sim: &Sim, n: usize, shop: usize, facts: &[Fact], body: &[u8]) -> bool {
     let (door, clock, channel) = sim.with(|world| {
         let now = world.now;
         let node = world.node(n);
@@ -87,8 +111,8 @@ async fn attempt(sim: &Sim, n: usize, shop: usize, order: &StorefrontOrder) -> b
         (door, clock, world.fronts().shop(shop).kind.name)
     });
     let Some(door) = door else { return false };
-    let parsed = Parsed::new("order", Understood::Facts(order.facts()));
-    match deliver(door.local.router(), channel, parsed, &order.body(), clock) {
+    let parsed = Parsed::new("order", Understood::Facts(facts.to_vec()));
+    match deliver(door.local.router(), channel, parsed, body, clock) {
         WebhookAction::Delivery(delivery, None) => door.local.keep(*delivery).await.is_ok(),
         other => {
             let how = format!("an order was not understood: {other:?}");

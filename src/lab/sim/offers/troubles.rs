@@ -56,9 +56,11 @@ pub(super) enum Trouble {
     Copies,
     /// Flash sales whose webhooks are all lost.
     Flash,
+    /// The merchant types deliveries and breakages into shops that accept edits. Webhooks are late and lost.
+    Edits,
 }
 
-const NAMES: [(Trouble, &str); 11] = [
+const NAMES: [(Trouble, &str); 12] = [
     (Trouble::Faults, "faults"),
     (Trouble::Scarce, "scarce"),
     (Trouble::Queue, "queue"),
@@ -70,6 +72,7 @@ const NAMES: [(Trouble, &str); 11] = [
     (Trouble::Writer, "writer"),
     (Trouble::Copies, "copies"),
     (Trouble::Flash, "flash"),
+    (Trouble::Edits, "edits"),
 ];
 
 impl Trouble {
@@ -104,6 +107,11 @@ impl Troubles {
         self.0 & trouble.bit() != 0
     }
 
+    /// Returns true if some webhooks are late or lost.
+    pub(super) const fn loses_webhooks(self) -> bool {
+        self.has(Trouble::Faults) || self.has(Trouble::Edits)
+    }
+
     pub(super) const fn is_calm(self) -> bool {
         self.0 == 0
     }
@@ -118,7 +126,7 @@ impl fmt::Display for Troubles {
 }
 
 /// The index of the marketplace of a kind.
-fn shop_of(kind: ShopKind) -> usize {
+pub(super) fn shop_of(kind: ShopKind) -> usize {
     KINDS.iter().position(|known| known.shop == kind).unwrap_or(0)
 }
 
@@ -131,6 +139,9 @@ pub(super) const fn aftermath(troubles: Troubles) -> Duration {
 pub(super) fn start(sim: &Sim, troubles: Troubles, lasts: Duration) {
     if troubles.has(Trouble::Writer) {
         task::spawn(overwrite(sim.clone(), lasts / 4));
+    }
+    if troubles.has(Trouble::Edits) {
+        task::spawn(super::edits::work(sim.clone()));
     }
     if troubles.has(Trouble::Flash) {
         task::spawn(flash_sale(sim.clone(), ShopKind::Shopify, lasts / 3));

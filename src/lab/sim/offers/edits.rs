@@ -1,0 +1,70 @@
+//! A merchant who types deliveries and breakages into the shops' admins, and tells the hub nothing.
+
+use std::time::Duration;
+
+use cluster::codec;
+use marketplace::ShopKind;
+use marketplace::season::{SKUS, sku_name};
+use state::Command;
+use tokio::time::sleep;
+
+use super::kinds::KINDS;
+use super::telling;
+use super::troubles::shop_of;
+use crate::world::{Sim, World};
+
+/// The shops in which the merchant works.
+pub(super) const EDITED: [ShopKind; 2] = [ShopKind::Shopify, ShopKind::WooCommerce];
+const EDITS_EVERY: Duration = Duration::from_secs(10);
+/// The least units of a delivery, and the most of a breakage.
+const DELIVERED_MIN: i64 = 12;
+const BROKEN_MAX: u64 = 4;
+/// The hub may ask about one in so many edits.
+const ASKED_ONE_IN: usize = 4;
+
+/// Edits while customers buy. Each question gets the answer that the shop is right, so a false one creates or loses units too.
+pub(super) async fn work(sim: Sim) {
+    let (mut typed, mut asked) = (0, 0);
+    loop {
+        sleep(EDITS_EVERY).await;
+        sim.with(|world| {
+            asked += accept_drifts(world);
+            if world.fronts().is_selling {
+                edit(&sim, world, &sku_name(typed % SKUS));
+                typed += 1;
+            } else if asked * ASKED_ONE_IN > typed {
+                world
+                    .breaks("I8", format!("the merchant was asked about {asked} of {typed} edits"));
+            }
+        });
+    }
+}
+
+fn edit(sim: &Sim, world: &mut World, sku: &str) {
+    let Some(shop) = EDITED.get(world.any(EDITED.len())).copied().map(shop_of) else { return };
+    let units = if world.dice.below(2) == 0 {
+        DELIVERED_MIN + world.dice.below(40).cast_signed()
+    } else {
+        -1 - world.dice.below(BROKEN_MAX).cast_signed()
+    };
+    let (now, webhook) = (world.now, telling::fate(world, shop));
+    if let Some(fact) = world.fronts().type_in(now, shop, sku, units) {
+        telling::tell_quantity(sim, world, shop, fact, webhook);
+    }
+}
+
+/// Returns the number of drifts that were accepted.
+fn accept_drifts(world: &mut World) -> usize {
+    let drifts = |world: &World| -> Vec<u64> {
+        let known = world.log.head.state.data().drifts.known().entries().iter();
+        let of_edited = known.filter(|((key, _), _)| {
+            KINDS.iter().any(|kind| kind.name == key.channel() && EDITED.contains(&kind.shop))
+        });
+        of_edited.map(|(_, drift)| drift.number).collect()
+    };
+    let open = drifts(world);
+    for &drift in &open {
+        world.commit(world.now, codec::encode(&Command::Decide { drift, accept: true }));
+    }
+    open.len().saturating_sub(drifts(world).len())
+}
