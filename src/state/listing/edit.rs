@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Difference, Listing, Trace};
 use crate::Millis;
-use crate::limits::{LEVEL_MAX, LISTED_AT_ONCE_MS};
+use crate::limits::{LEVEL_MAX, LISTED_AT_ONCE_MS, SETTING_KEEP_MS};
 
 /// The reason why an edit waits for a person, although its channel accepts edits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -109,8 +109,12 @@ impl Listing {
 
     /// Follows `units` that were sold at another place. Only the `unseen` ones that are left can have hidden a part of an
     /// edit, and the open ones.
-    pub(super) fn unmask(&mut self, units: i64, unseen: i64) {
-        for Difference { marks, .. } in self.unexplained.edits_mut().filter(|of| of.units > 0) {
+    pub(super) fn unmask(&mut self, units: i64, unseen: i64, now: Millis) {
+        // Orders that hid units have their places by then.
+        let is_recent = |of: &&mut Difference| {
+            of.units > 0 && now <= of.since + LISTED_AT_ONCE_MS + SETTING_KEEP_MS
+        };
+        for Difference { marks, .. } in self.unexplained.edits_mut().filter(is_recent) {
             let taken = (marks.masked - unseen).min(units).max(0);
             marks.masked -= taken;
             marks.maybe_masked = (marks.maybe_masked + taken).min(self.open.sold);

@@ -50,6 +50,12 @@ impl Listing {
         self.unseen.close(self.open.sold - seen, self.since_request.sold, now);
     }
 
+    /// Closes the open units that a reading has found gone already. They would hide an edit of their size.
+    pub(crate) fn close_reopened(&mut self) {
+        self.open.sold -= self.unseen.reopened().min(self.open.sold);
+        self.unseen.set(self.unseen.units.max(0), self.unseen.since);
+    }
+
     /// Takes back units that were recorded as sold here, and were sold elsewhere. Units that they explained are missing.
     pub(crate) fn was_not_sold(&mut self, units: i64, terms: ReadingTerms, now: Millis) {
         if !terms.is_wary {
@@ -63,7 +69,7 @@ impl Listing {
         self.open.sold = self.open.sold.min(left.max(0));
         self.since_request.sold = self.since_request.sold.min(left.max(0));
         self.unseen.set(left.max(0) - self.open.sold, self.unseen.since);
-        self.unmask(units, self.unseen.units);
+        self.unmask(units, self.unseen.units, now);
         if self.shown.is_some() {
             self.unexplained.find(left.min(0), now, terms.patience);
         }

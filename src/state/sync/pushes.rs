@@ -15,6 +15,7 @@ use crate::listing::{
 };
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
+use crate::sync::edits::EditMode;
 use crate::sync::owners::shortened;
 
 impl State {
@@ -162,9 +163,13 @@ impl State {
         // An unpaid order may hold the units that a push takes off sale. Only a poll tells if others may have them.
         let may_hold = known.definition.capabilities().holds_unpaid && known.definition.fetches;
         let doubts_lowering = is_new && may_hold && self.data.is_split(&place.1);
+        let takes_edits = self.data.edit_mode(channel) != EditMode::Overwrite;
         let unseen = Cell::new(None);
         let balance = |listing: &mut Listing, read: i64, pushed: Option<i64>| {
             if terms.late_by.is_some() && !terms.is_first {
+                if takes_edits {
+                    listing.close_reopened();
+                }
                 let absorbed = listing.balance(&before, pushed, intent, stamp.now);
                 unseen.set(Some(listing.mark_edits(&before, read, absorbed, stamp.now)));
             }
