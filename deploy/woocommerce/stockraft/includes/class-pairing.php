@@ -1,0 +1,87 @@
+<?php
+/**
+ * The link between this shop and its channel.
+ *
+ * @package Stockraft
+ */
+
+declare(strict_types=1);
+
+namespace Stockraft;
+
+defined( 'ABSPATH' ) || exit;
+
+/** The contents of a pairing code. */
+final class Pairing {
+
+	private const URLS_MAX = 32;
+
+	/**
+	 * Takes checked values.
+	 *
+	 * @param string   $channel The channel's name.
+	 * @param string   $key     The signing key, as bytes.
+	 * @param string[] $urls    The checkout endpoints; at least one.
+	 */
+	private function __construct( public string $channel, private string $key, public array $urls ) {
+	}
+
+	/** Parses a pairing code. Returns null if it is malformed. */
+	public static function parse( string $code ): ?self {
+		$fields  = json_decode( (string) base64_decode( $code, true ), true );
+		$channel = $fields['channel'] ?? null;
+		$secret  = $fields['secret'] ?? null;
+		if ( ! is_string( $channel ) || ! is_string( $secret ) || ! str_starts_with( $secret, 'whsec_' ) ) {
+			return null;
+		}
+		$key  = base64_decode( substr( $secret, strlen( 'whsec_' ) ), true );
+		$urls = self::valid_urls( $fields['urls'] ?? null );
+		return $key && $urls ? new self( $channel, $key, $urls ) : null;
+	}
+
+	/**
+	 * Picks the web addresses from a decoded JSON list.
+	 *
+	 * @return string[]
+	 */
+	public static function valid_urls( mixed $urls ): array {
+		$is_url = static fn ( mixed $url ): bool => is_string( $url ) && preg_match( '#^https?://\S+$#D', $url );
+		return is_array( $urls ) ? array_slice( array_filter( array_values( $urls ), $is_url ), 0, self::URLS_MAX ) : array();
+	}
+
+	/** Returns the stored pairing, unless this site is a copy. */
+	public static function load(): ?self {
+		return self::is_copy() ? null : self::parse( (string) get_option( 'stockraft_code' ) );
+	}
+
+	/** Stores a pairing code for this site's address. */
+	public static function save( string $code ): void {
+		update_option( 'stockraft_code', $code, true );
+		update_option( 'stockraft_site', self::site_hash(), true );
+	}
+
+	/** Returns true if the site was paired under another address, as a staging copy was. */
+	public static function is_copy(): bool {
+		return self::site_hash() !== get_option( 'stockraft_site', self::site_hash() );
+	}
+
+	/** Deletes the pairing, and all other options and transients of the plugin. */
+	public static function erase(): void {
+		foreach ( array( 'code', 'site', 'timeout_ms', 'latencies', 'unchecked' ) as $name ) {
+			delete_option( "stockraft_$name" );
+		}
+		foreach ( array( 'holds_paused', 'reports_paused', 'status_sent', 'event_lost' ) as $name ) {
+			delete_transient( "stockraft_$name" );
+		}
+	}
+
+	/** Returns the signature of a request, as in Standard Webhooks. */
+	public function sign( string $id, int $timestamp, string $body ): string {
+		return 'v1,' . base64_encode( hash_hmac( 'sha256', "$id.$timestamp.$body", $this->key, true ) );
+	}
+
+	/** Hashes the site's address, because tools that copy a site replace it throughout the database. */
+	private static function site_hash(): string {
+		return hash( 'sha256', (string) preg_replace( '#^https?://(www\.)?|/$#', '', (string) get_option( 'home' ) ) );
+	}
+}

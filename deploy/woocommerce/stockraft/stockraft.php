@@ -1,0 +1,50 @@
+<?php
+/**
+ * Plugin Name:          Stockraft
+ * Description:          Holds stock across all your sales channels before a buyer pays, so that the last unit is sold once.
+ * Version:              1.0.0
+ * Requires at least:    6.5
+ * Requires PHP:         8.0
+ * Requires Plugins:     woocommerce
+ * WC requires at least: 9.0
+ * WC tested up to:      10.5
+ * License:              Apache-2.0
+ * License URI:          https://www.apache.org/licenses/LICENSE-2.0
+ * Text Domain:          stockraft
+ * Update URI:           false
+ *
+ * @package Stockraft
+ */
+
+declare(strict_types=1);
+
+namespace Stockraft;
+
+use Automattic\WooCommerce\Utilities\FeaturesUtil;
+
+defined( 'ABSPATH' ) || exit;
+
+require_once __DIR__ . '/includes/class-checkout.php';
+require_once __DIR__ . '/includes/class-client.php';
+require_once __DIR__ . '/includes/class-pairing.php';
+require_once __DIR__ . '/includes/class-reporter.php';
+require_once __DIR__ . '/includes/class-settings.php';
+
+add_action(
+	'before_woocommerce_init',
+	static function (): void {
+		FeaturesUtil::declare_compatibility( 'custom_order_tables', __FILE__ );
+		FeaturesUtil::declare_compatibility( 'cart_checkout_blocks', __FILE__ );
+		if ( is_admin() ) {
+			( new Settings() )->register( plugin_basename( __FILE__ ) );
+		}
+		$client = Client::paired();
+		if ( $client ) {
+			$reporter = new Reporter( $client, Reporter::finisher(), 'cli' === PHP_SAPI );
+			$reporter->register();
+			( new Checkout( $client, $reporter ) )->register();
+		}
+	}
+);
+
+register_deactivation_hook( __FILE__, array( Reporter::class, 'sign_off' ) );
