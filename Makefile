@@ -10,7 +10,7 @@ FUZZ_DIR = $(or $(CARGO_TARGET_DIR),target)/fuzz
 # Most tests wait for sockets and clocks: more of them at once than there are processors.
 test test-fresh: export RUST_TEST_THREADS ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 
-.PHONY: run package test test-long test-fresh test-planted test-upgrade chaos check doc lint conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
+.PHONY: run package test test-long test-fresh test-planted test-plugin test-upgrade chaos check doc lint lint-plugin conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
 
 run: ## a whole cluster on loopback with simulated stores; Ctrl-C ends it with a verdict
 	$(CARGO) run --locked -- demo
@@ -44,6 +44,9 @@ test-planted: ## puts mistakes into the simulated nodes and into a copy of the s
 	$(CARGO) test --locked --workspace --test node sim::planted:: -- --ignored
 	$(CARGO) test --locked --workspace --test planted_bugs
 
+test-plugin: ## the tests of the WooCommerce plugin alone; needs phpunit
+	phpunit -c tests/woocommerce
+
 test-upgrade: ## builds the last release from the history, and replaces its nodes under traffic; FROM=0.2 starts from that one
 	CARGO="$(CARGO)" tests/upgrade/run
 
@@ -57,9 +60,13 @@ check: lint doc ## `make lint`, `make doc`, and the lints of the fuzz targets
 doc: ## the documentation of the code; a broken link fails
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --locked
 
-lint: conventions ## format, lints, licences
+lint: conventions lint-plugin ## format, lints, licences
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
 	$(CARGO) clippy --workspace --test upgrade --test planted_bugs --locked -- -D warnings
+
+lint-plugin: ## syntax, style and undefined variables in the WooCommerce plugin
+	@if command -v phpcs >/dev/null && command -v phpmd >/dev/null; then cd deploy/woocommerce && phpcs && phpmd stockraft text phpmd.xml; \
+	else echo "skipped: phpcs or phpmd is not installed, so the WooCommerce plugin was not linted"; fi
 
 conventions: ## format and licences
 	$(CARGO) fmt --all --check
