@@ -17,7 +17,8 @@ defined( 'ABSPATH' ) || exit;
 /** Sends signed requests to the nearest node that responds, within a time limit. */
 final class Client {
 
-	private const TIMEOUT_MS = 2000;
+	/** The default limit of a checkout. It outlasts the election of a leader, which begins after about 2 seconds. */
+	private const TIMEOUT_MS = 5000;
 
 	/** The time limit of requests for which no buyer waits. */
 	private const REPORT_TIMEOUT_MS = 5000;
