@@ -373,6 +373,12 @@ pub const BACKLOG_LEVELS_MAX: usize = 50_000;
 pub const FIRST_COUNT_MAX: i64 = 100_000;
 /// How long the new listing of another shop can dispute a first count. It exceeds any channel's time to list an order.
 pub const FIRST_COUNT_OPEN_MS: Millis = 2 * HOUR_MS;
+/// With so many unpaid orders, a checkout is checked and holds nothing. The other half is left to the channels' own holds.
+pub const CHECKOUT_HOLDS_MAX: usize = UNPAID_ORDERS_MAX / 2;
+/// Orders whose last checkout is remembered. The oldest is forgotten first.
+pub const CHECKOUTS_MAX: usize = 2 * UNPAID_ORDERS_MAX;
+/// Listings that the refusal of a checkout names.
+pub const LACKING_LISTINGS_MAX: usize = 10;
 /// The longest pause of a channel that ends by itself.
 pub const PAUSE_MS_MAX: Millis = DAY_MS;
 /// Listings of a channel that are checked when all its orders have arrived.

@@ -189,7 +189,7 @@ impl Data {
     }
 
     /// Units of a SKU. For a kit, `units_of` its components decide.
-    fn scarcest(&self, sku: &str, mut units_of: impl FnMut(&str) -> i64) -> i64 {
+    pub(crate) fn scarcest(&self, sku: &str, mut units_of: impl FnMut(&str) -> i64) -> i64 {
         if self.kits.components(sku).is_none() {
             return units_of(sku);
         }

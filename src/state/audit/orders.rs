@@ -70,7 +70,12 @@ impl State {
             return None;
         }
         let order = self.order(&key).unwrap_or_default();
-        if order.version() > version {
+        let follows_checkout = if unpaid.is_some() {
+            data.checkout_overrules(&key, version)
+        } else {
+            data.is_in_checkout(&key, version)
+        };
+        if order.version() > version || follows_checkout {
             return None;
         }
         // The listed and the stored units of each listing.

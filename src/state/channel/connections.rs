@@ -19,6 +19,7 @@ use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
 use crate::stock::Stock;
+use crate::sync::checkout::CheckoutProtection;
 use crate::{Id, Key, Millis, Reply};
 
 /// The connections, and what belongs to them.
@@ -125,6 +126,9 @@ pub struct ChannelWatch {
     /// The addresses of its webhooks.
     #[serde(with = "formats::since_4")]
     pub route: WebhookRoute,
+    /// The protection of its checkout.
+    #[serde(with = "formats::since_4")]
+    pub checkout: CheckoutProtection,
 }
 
 /// The result of a check of subscriptions.

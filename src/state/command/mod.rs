@@ -39,6 +39,7 @@ use crate::skus::{SkuEdit, SkuMerge};
 use crate::stock::escrow::events::QuotaEvent;
 use crate::stock::escrow::{QuotaGrant, Size};
 use crate::stock::kits::Parts;
+use crate::sync::checkout::CheckoutRequest;
 use crate::sync::held::UnpaidOrder;
 use crate::{Key, Millis, NodeId};
 
@@ -317,6 +318,14 @@ pub enum Command {
         channel: Option<String>,
         /// The event.
         event: AuditEvent,
+    },
+    /// A request of a shop's [checkout](crate::sync::checkout).
+    #[serde(rename = "since 4: Checkout")]
+    Checkout {
+        /// The channel.
+        channel: String,
+        /// The request.
+        request: CheckoutRequest,
     },
     /// A change of the cluster's [identity](crate::machine::identity).
     #[serde(rename = "since 4: Identity")]

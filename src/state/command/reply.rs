@@ -12,6 +12,7 @@ use crate::notices::Notice;
 use crate::queue::again::GrantedLeases;
 use crate::queue::ask::QueueAnswer;
 use crate::stock::reservation::{Reservation, ReservationStatus};
+use crate::sync::checkout::CheckoutVerdict;
 use crate::{Key, Millis};
 
 /// The answer to a command. Appended only, like the commands.
@@ -64,6 +65,9 @@ pub enum Reply {
         /// Its id.
         change: u64,
     },
+    /// The verdict on a checkout.
+    #[serde(rename = "since 4: Checkout")]
+    Checkout(CheckoutVerdict),
 }
 
 /// The answer to a request.

@@ -169,7 +169,7 @@ impl State {
         match fact {
             Fact::Dead { .. } | Fact::Escrow(_) => Ok(()),
             Fact::Image { order, version, whole, lines, traits } => {
-                self.end_hold(work, cause.channel, order, *version);
+                self.end_hold(work, cause.channel, order, *version, lines);
                 self.image(work, cause, (order, *version, *whole), lines, traits.as_deref())
             }
             Fact::Remaining { order, version, lines } => {

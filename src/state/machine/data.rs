@@ -37,6 +37,7 @@ use crate::stock::Stock;
 use crate::stock::escrow::Quotas;
 use crate::stock::kits::Kits;
 use crate::stock::reservation::Reservation;
+use crate::sync::checkout::Checkout;
 use crate::sync::drift::Drifts;
 use crate::sync::held::ChannelHold;
 use crate::{Id, Key, Millis, NodeId, Packed, PackedRef};
@@ -133,6 +134,9 @@ pub struct Data {
     /// Requests to erase buyers' data.
     #[serde(with = "formats::since_4")]
     pub erasures: Erasures,
+    /// The last checkout of each order, by channel and by the channel's id of the order.
+    #[serde(with = "formats::since_4")]
+    pub checkouts: Expiring<(Id, Id), Checkout>,
     /// The results of audits.
     #[serde(with = "formats::since_4")]
     pub audits: Audits,
@@ -269,6 +273,11 @@ impl Data {
         self.changes.visit(visitor);
         self.catalogues.visit(visitor);
         self.erasures.visit(visitor);
+        for (n, writes, entries) in
+            self.checkouts.entries().buckets().filter(|(.., all)| !all.is_empty())
+        {
+            visitor.bucket("checkouts", n, writes, &entries);
+        }
         if self.connections != Connections::default() {
             visitor.part("connections", &self.connections);
         }

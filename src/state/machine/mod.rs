@@ -428,6 +428,7 @@ impl State {
             }
             Command::Catalogue { channel: c, request } => self.catalogue_request(work, &c, request),
             Command::Connection { channel, event } => self.connection_event(work, &channel, event),
+            Command::Checkout { channel, request } => self.checkout(work, &channel, &request),
             Command::Attention(event) => self.data.attention.apply(now, event),
             Command::Identity(event) => self.identity_event(work, event),
             Command::Trust(event) => self.trust_event(now, event),
@@ -535,6 +536,7 @@ impl State {
         self.data.changes.expire(now);
         self.expire_holds(work);
         self.expire_unpaid(work);
+        self.data.checkouts.expire(now, |known| known.kept_until);
         self.expire_waits(work);
         self.retry_failed(work);
         self.end_closures(work);

@@ -64,6 +64,8 @@ pub enum Feature {
     Identity,
     /// The cluster knows the public addresses of its nodes, and moves subscriptions between them.
     WebhookFailover,
+    /// A shop can ask for the units of an order before its payment.
+    Checkouts,
     /// The cluster lists its invitations and its removed nodes, and rotates its keys.
     Trust,
     /// Split kits and their components have separate shares of the same stock.
@@ -111,6 +113,7 @@ impl Feature {
             | Self::Spellings
             | Self::Identity
             | Self::WebhookFailover
+            | Self::Checkouts
             | Self::Trust
             | Self::Audits
             | Self::Counts

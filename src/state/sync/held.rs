@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::listing::{Class, Listing, Place, Stale};
 use crate::machine::{State, Work};
+use crate::order::LineImage;
 use crate::{Id, Millis, limits};
 
 /// An order whose units the channel holds until it is paid.
@@ -27,7 +28,7 @@ pub struct UnpaidOrder {
 }
 
 /// Units of one item in an unpaid order.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct UnpaidLine {
     /// The channel's id of the item.
     pub listing: Option<String>,
@@ -61,7 +62,8 @@ impl State {
         let since = version.saturating_add(limits::CLOCKS_APART_MS).min(now);
         let until = since + unpaid.for_ms.min(limits::RESERVATION_TTL_MAX_MS);
         let is_outdated = self.data.orders.get(&key).is_some_and(|of| of.get().version() > version)
-            || self.data.held.get(&key).is_some_and(|hold| hold.version > version);
+            || self.data.held.get(&key).is_some_and(|hold| hold.version > version)
+            || self.data.checkout_overrules(&key, version);
         if is_outdated || until <= now {
             return Ok(());
         }
@@ -73,14 +75,19 @@ impl State {
         if units.is_empty() {
             return Ok(());
         }
-        for (place, units) in &units {
-            self.change_held(work, place, |listing| listing.unpaid += units);
-        }
         // A repetition does not prolong the hold.
         let until = known.filter(|hold| hold.version == version).map_or(until, |hold| hold.until);
-        self.held_ends.insert((until, key.clone()));
-        self.data.held.insert(key, ChannelHold { version, until, units });
+        self.put_hold(work, key, ChannelHold { version, until, units });
         Ok(())
+    }
+
+    /// Stores the hold of an order that has none.
+    pub(super) fn put_hold(&mut self, work: &mut Work, key: (Id, Id), hold: ChannelHold) {
+        for (place, units) in &hold.units {
+            self.change_held(work, place, |listing| listing.unpaid += units);
+        }
+        self.held_ends.insert((hold.until, key.clone()));
+        self.data.held.insert(key, hold);
     }
 
     /// The units of an unpaid order's lines, each with its listing.
@@ -91,7 +98,7 @@ impl State {
     }
 
     /// The listing that a line names. If it names none of several, the first one.
-    fn holder(&self, channel: &str, line: &UnpaidLine) -> Option<Place> {
+    pub(super) fn holder(&self, channel: &str, line: &UnpaidLine) -> Option<Place> {
         let id = line.listing.as_deref();
         let sku = self.data.names.resolve(channel, id, line.sku.as_deref())?;
         let listings = self.data.listed_on(channel, &sku);
@@ -101,9 +108,21 @@ impl State {
     }
 
     /// Ends the hold of an order that has changed since: it was paid, cancelled or edited.
-    pub(crate) fn end_hold(&mut self, work: &mut Work, channel: &str, order: &str, version: u64) {
+    pub(crate) fn end_hold<T>(
+        &mut self,
+        work: &mut Work,
+        channel: &str,
+        order: &str,
+        version: u64,
+        lines: &[LineImage<T>],
+    ) {
         let key = (channel.into(), order.into());
-        if self.data.held.get(&key).is_some_and(|hold| hold.version < version) {
+        if lines.iter().any(|line| line.quantity > 0) {
+            self.complete_checkout(work, &key, version);
+        }
+        if self.data.held.get(&key).is_some_and(|hold| hold.version < version)
+            && !self.data.is_in_checkout(&key, version)
+        {
             self.release_hold(work, &key);
         }
     }
@@ -117,7 +136,7 @@ impl State {
         }
     }
 
-    fn release_hold(&mut self, work: &mut Work, key: &(Id, Id)) -> Option<ChannelHold> {
+    pub(super) fn release_hold(&mut self, work: &mut Work, key: &(Id, Id)) -> Option<ChannelHold> {
         let hold = self.data.held.remove(key)?;
         self.held_ends.remove(&(hold.until, key.clone()));
         for (place, units) in &hold.units {

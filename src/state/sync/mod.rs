@@ -7,8 +7,10 @@
 //! | `first_counts` | the counts of new products, from their shops |
 //! | `edits`, `decisions` | drifts that a channel accepts by itself; those that a person decides on |
 //! | `held` | units that a channel holds for unpaid orders |
+//! | `checkout` | holds that a shop asks for before a payment |
 //! | `dues` | derived lists of listings that wait |
 
+pub mod checkout;
 mod decisions;
 pub mod drift;
 pub(crate) mod dues;

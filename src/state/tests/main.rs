@@ -4,6 +4,7 @@
 mod alarms;
 mod audits;
 mod changes;
+mod checkouts;
 mod common;
 mod connected;
 mod counts;

@@ -74,7 +74,7 @@ impl State {
     }
 
     /// The entry that has the stock of a listing, and so its setting: its own, or that of its parent.
-    fn stock_keeper(&self, channel: &str, id: &str) -> Option<CatalogueEntry> {
+    pub(crate) fn stock_keeper(&self, channel: &str, id: &str) -> Option<CatalogueEntry> {
         let entry = self.entry_named(channel, id)?;
         entry.parent().and_then(|parent| self.entry_named(channel, parent)).or(Some(entry))
     }

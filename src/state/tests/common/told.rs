@@ -40,6 +40,7 @@ pub fn told(reply: &Reply, effects: &Effects) -> String {
         Reply::Rejected(why) => writeln!(told, "rejected: {why}").unwrap(),
         Reply::Superseded { version } => writeln!(told, "changed meanwhile, at {version}").unwrap(),
         Reply::Queue(answers) => writeln!(told, "{answers:?}").unwrap(),
+        Reply::Checkout(verdict) => writeln!(told, "{verdict:?}").unwrap(),
         Reply::Begun { change } => writeln!(told, "change {change} is begun").unwrap(),
     }
     for m in &effects.movements {

@@ -160,7 +160,12 @@ fn play(script: &str) -> String {
 
 /// Plays the commands of a script, and returns the node after them.
 pub(crate) fn played(commands: impl Iterator<Item = String>) -> Node {
-    let mut player = Player { node: Node { now: START + SECOND_MS, ..Node::default() }, serial: 0 };
+    continued(Node { now: START + SECOND_MS, ..Node::default() }, commands)
+}
+
+/// The same, on a node that has played others.
+pub(crate) fn continued(node: Node, commands: impl Iterator<Item = String>) -> Node {
+    let mut player = Player { serial: node.index * 1_000, node };
     for command in commands {
         player.block(&command.lines().collect::<Vec<_>>());
     }

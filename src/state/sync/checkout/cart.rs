@@ -1,0 +1,128 @@
+//! The units that a channel may sell to one cart.
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::{Cart, CartLine, LackingListing};
+use crate::allocation::{Other, policy_of};
+use crate::limits::{LACKING_LISTINGS_MAX, ORDER_LINES_MAX, QUANTITY_MAX};
+use crate::listing::Place;
+use crate::machine::{State, Work};
+use crate::order::{OrderLine, OrderPlace};
+
+impl State {
+    /// The units of a cart by listing, if all fit in place of the order's present hold. It changes no hold.
+    pub(super) fn fit_cart(
+        &mut self,
+        work: &mut Work,
+        order: &OrderPlace,
+        cart: &Cart,
+    ) -> Result<Vec<(Place, i64)>, Vec<LackingListing>> {
+        let mut wanted = BTreeMap::<Place, (&CartLine, i64)>::new();
+        for line in cart.lines.iter().take(ORDER_LINES_MAX) {
+            if let Some(place) = self.holder(&order.0, &line.units) {
+                wanted.entry(place).or_insert((line, 0)).1 +=
+                    line.units.quantity.clamp(0, QUANTITY_MAX);
+            }
+        }
+        self.share_out_early(
+            work,
+            &wanted.keys().map(|place| place.1.as_str().into()).collect::<Vec<_>>(),
+        );
+        // Lines may share components, so each is held on trial while the next ones are checked.
+        let mut trial = BTreeMap::<Place, i64>::new();
+        for (place, units) in
+            self.data.held.get(order).map(|hold| hold.units.clone()).unwrap_or_default()
+        {
+            self.hold_on_trial(&mut trial, &place, -units);
+        }
+        let mut lacking = Vec::new();
+        for (place, (line, units)) in &wanted {
+            let freed = -trial.get(place).copied().unwrap_or(0);
+            match self.most_for(place, line, freed).filter(|most| most < units) {
+                None => self.hold_on_trial(&mut trial, place, *units),
+                Some(available) => {
+                    let listing = line.units.listing.clone().unwrap_or_default();
+                    lacking.push(LackingListing { listing, available });
+                }
+            }
+        }
+        for (place, units) in trial {
+            self.change_listing(&place, |listing| listing.unpaid -= units);
+        }
+        if lacking.is_empty() {
+            return Ok(wanted.into_iter().map(|(place, (_, units))| (place, units)).collect());
+        }
+        lacking.truncate(LACKING_LISTINGS_MAX);
+        Err(lacking)
+    }
+
+    fn hold_on_trial(&mut self, trial: &mut BTreeMap<Place, i64>, place: &Place, units: i64) {
+        self.change_listing(place, |listing| {
+            let change = units.max(-listing.unpaid);
+            listing.unpaid += change;
+            *trial.entry(place.clone()).or_default() += change;
+        });
+    }
+
+    /// The most units that a listing may sell; `None` if the ledger sets no limit. `freed` units return to its share.
+    fn most_for(&self, place: &Place, line: &CartLine, freed: i64) -> Option<i64> {
+        let (data, name, sku) = (&self.data, place.0.channel(), place.1.as_str());
+        let (channel, listing) = (data.channels.get(name)?, data.listing_at(place)?);
+        let sources = channel.sources_of(&listing);
+        let is_managed = !channel.definition.shadow && channel.leaving.is_none() && !listing.leaves;
+        // The first reading decides whether a listing is uncounted. A channel without pushes is never read.
+        let is_stocked = |at: &String| data.scarcest(sku, |part| data.on_hand(part, at)) > 0;
+        let is_known = listing.shown.is_some()
+            || data.is_counted_in(sku, sources)
+            || !channel.definition.pushes && sources.iter().any(is_stocked);
+        if !is_managed || !is_known || listing.uncounted || data.takes_no_stock(sku) {
+            return None;
+        }
+        if channel.closed.is_some() || data.is_archived(sku) {
+            return Some(0);
+        }
+        let unsold = data.saleable_less(sku, name, sources, |part, at| {
+            let all = data.others(part, at, None);
+            all.iter().map(|other| self.taken_by(other)).fold(0, i64::saturating_add)
+        });
+        let limit = data
+            .scarcest(sku, |part| data.stock.get(part).map_or(0, |of| of.margins.get().backorder));
+        if limit > 0 {
+            return Some(unsold.saturating_add(limit).max(0));
+        }
+        if self.is_on_backorder(name, line) {
+            return None;
+        }
+        let share = listing.allocated + freed - (listing.missing() - listing.unpaid).max(0);
+        let units = if data.is_split(sku) { share.min(unsold) } else { unsold }.max(0);
+        let policy = policy_of(&data.policies, sku);
+        Some(policy.map_or(units, |policy| policy.shown_of(name, units, listing.pace.buffer).1))
+    }
+
+    /// The stock that a listing holds, or has sold without an order so far. A protected shop sells only held units, so
+    /// its missing units are among these.
+    fn taken_by(&self, other: &Other) -> i64 {
+        let units = if self.data.protection(other.key.channel()).is_active {
+            other.held.max(other.missing)
+        } else {
+            other.held.saturating_add(other.missing)
+        };
+        units.saturating_mul(other.each)
+    }
+
+    /// Returns true if the shop or its catalogue allows backorders of a line, and no person has called them unintended.
+    fn is_on_backorder(&self, channel: &str, line: &CartLine) -> bool {
+        let listing = line.units.listing.clone();
+        if !line.is_backorder {
+            return self.may_backorder(
+                channel,
+                &OrderLine { listing, ..OrderLine::default() },
+                self.data.now,
+            );
+        }
+        let entry = listing.and_then(|id| self.stock_keeper(channel, &id));
+        entry.is_none_or(|entry| self.data.backorder_intent(channel, &entry) != Some(false))
+    }
+}

@@ -1,0 +1,255 @@
+//! Checkouts: a shop asks for the units of an order before it takes the payment.
+//!
+//! A granted checkout is the earliest [hold](super::held) of its order, so the order's own facts renew and end it. The last
+//! verdict on each order is kept, because requests and facts arrive in any order, and more than once.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `cart` | the units that a channel may sell to one cart |
+//! | `protection` | the signs of life and the counters of a shop |
+
+mod cart;
+mod protection;
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::held::{ChannelHold, UnpaidLine};
+use crate::collections::buckets::hash_of;
+use crate::limits::{
+    CHECKOUT_HOLDS_MAX, CHECKOUTS_MAX, DAY_MS, MINUTE_MS, RESERVATION_TTL_MAX_MS, SECOND_MS,
+};
+use crate::machine::versions::Feature;
+use crate::machine::{State, Work};
+use crate::order::{Order, OrderPlace};
+use crate::{Data, Millis, Reply};
+
+pub use protection::{CheckoutProtection, ShopStatus};
+
+/// A shop may save an order as unpaid for so long after its checkout has failed.
+const CLEANUP_MS: Millis = MINUTE_MS;
+
+/// A request of a shop's checkout.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckoutRequest {
+    /// When it was made, by the channel's clock.
+    pub at: Millis,
+    /// Its content.
+    pub step: CheckoutStep,
+}
+
+/// The content of a [`CheckoutRequest`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CheckoutStep {
+    /// Replaces the hold of the order with this id: all units or none.
+    Hold(String, Cart),
+    /// Ends the hold of the order with this id.
+    Release(String),
+    /// Reports on the shop itself.
+    Status(ShopStatus),
+}
+
+/// The units that a buyer is about to pay for.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Cart {
+    /// The duration of the hold.
+    pub for_ms: Millis,
+    /// The lines.
+    pub lines: Vec<CartLine>,
+}
+
+/// One line of a [`Cart`].
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct CartLine {
+    /// The item and its quantity.
+    pub units: UnpaidLine,
+    /// True if the shop sells the item on backorder.
+    pub is_backorder: bool,
+}
+
+/// The response to a hold or a release.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CheckoutVerdict {
+    /// The units are held.
+    Held,
+    /// The sale may proceed without a new hold.
+    Passed,
+    /// The sale must not proceed.
+    Refused(Vec<LackingListing>),
+    /// The order holds nothing.
+    Released,
+}
+
+/// A listing of which a cart has too many units.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LackingListing {
+    /// The id in the cart.
+    pub listing: String,
+    /// The units that the cart could have.
+    pub available: i64,
+}
+
+/// The newest request about an order.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Checkout {
+    /// See [`CheckoutRequest::at`].
+    at: Millis,
+    /// The hash of its cart; `None` for a release.
+    cart: Option<u64>,
+    verdict: CheckoutVerdict,
+    /// True if the order counts as a prevented oversell.
+    is_counted: bool,
+    pub(crate) kept_until: Millis,
+}
+
+impl Data {
+    /// Returns true if a checkout knows better than this version of an unpaid order which units are held.
+    pub(crate) fn checkout_overrules(&self, order: &OrderPlace, version: Millis) -> bool {
+        self.checkouts.get(order).is_some_and(|known| match known.verdict {
+            CheckoutVerdict::Held => version <= known.at,
+            CheckoutVerdict::Passed => false,
+            CheckoutVerdict::Refused(_) | CheckoutVerdict::Released => {
+                version <= known.at.saturating_add(CLEANUP_MS)
+            }
+        })
+    }
+
+    /// Returns true if an order passed its checkout, and this version of it still awaits the payment. A channel that holds
+    /// unpaid orders gives whole seconds to such versions alone.
+    pub(crate) fn is_in_checkout(&self, order: &OrderPlace, version: Millis) -> bool {
+        let channel = || self.channels.get(order.0.as_str());
+        self.checkouts.get(order).is_some_and(|known| known.verdict == CheckoutVerdict::Held)
+            && version.is_multiple_of(SECOND_MS)
+            && channel().is_some_and(|of| of.definition.capabilities().holds_unpaid)
+    }
+}
+
+impl State {
+    pub(crate) fn checkout(
+        &mut self,
+        work: &mut Work,
+        channel: &str,
+        request: &CheckoutRequest,
+    ) -> Reply {
+        if !self.uses(Feature::Checkouts) || !self.data.channels.contains_key(channel) {
+            return Reply::Rejected("the cluster does not check this channel's checkouts".into());
+        }
+        let (at, now) = (request.at, work.stamp.now);
+        let (order, cart) = match &request.step {
+            CheckoutStep::Hold(order, cart) => (order, Some(cart)),
+            CheckoutStep::Release(order) => (order, None),
+            CheckoutStep::Status(status) => {
+                self.protection_mut(channel).report(at, now, *status);
+                return Reply::Done;
+            }
+        };
+        let (order, hash): (OrderPlace, _) = ((channel.into(), order.into()), cart.map(hash_of));
+        let known = self.data.checkouts.get(&order);
+        if let Some(verdict) = known.and_then(|known| known.settles(at, hash)) {
+            return Reply::Checkout(verdict);
+        }
+        let was_counted = known.is_some_and(|known| known.is_counted);
+        let verdict =
+            cart.map_or(CheckoutVerdict::Released, |cart| self.hold_cart(work, &order, at, cart));
+        let is_refused = matches!(verdict, CheckoutVerdict::Refused(_));
+        if is_refused || cart.is_none() {
+            self.release_hold(work, &order);
+        }
+        let protection = self.protection_mut(channel);
+        protection.hear(now);
+        protection.prevented += u64::from(is_refused && !was_counted);
+        let kept_until =
+            now + cart.map_or(0, |cart| cart.for_ms).clamp(DAY_MS, RESERVATION_TTL_MAX_MS);
+        let is_counted = was_counted || is_refused;
+        let newest = Checkout { at, cart: hash, verdict: verdict.clone(), is_counted, kept_until };
+        if let Some(known) = self.data.checkouts.get_mut(&order) {
+            *known = newest;
+        } else {
+            self.data.checkouts.insert(order, newest, now + DAY_MS, CHECKOUTS_MAX);
+        }
+        Reply::Checkout(verdict)
+    }
+
+    fn hold_cart(
+        &mut self,
+        work: &mut Work,
+        order: &OrderPlace,
+        at: Millis,
+        cart: &Cart,
+    ) -> CheckoutVerdict {
+        let recorded = self.order(order).unwrap_or_default();
+        if is_sold(&recorded) {
+            return CheckoutVerdict::Passed;
+        }
+        let units = match self.fit_cart(work, order, cart) {
+            Ok(units) => units,
+            Err(lacking) => return CheckoutVerdict::Refused(lacking),
+        };
+        if recorded.version() > at {
+            return CheckoutVerdict::Passed;
+        }
+        let is_new = self.release_hold(work, order).is_none();
+        let is_full = self.data.held.len() >= self.entries_max.unwrap_or(CHECKOUT_HOLDS_MAX);
+        if units.is_empty() || is_new && is_full {
+            return CheckoutVerdict::Passed;
+        }
+        // The versions of some channels have whole seconds, and a payment may fail in the second of its hold.
+        let version = at - at % SECOND_MS;
+        let until = work.stamp.now + cart.for_ms.min(RESERVATION_TTL_MAX_MS);
+        self.put_hold(work, order.clone(), ChannelHold { version, until, units });
+        CheckoutVerdict::Held
+    }
+
+    /// Notes an image that sells units, before it is merged. It takes over the hold of its checkout whatever their times
+    /// say, because a shop may date an order before it asks.
+    pub(super) fn complete_checkout(
+        &mut self,
+        work: &mut Work,
+        order: &OrderPlace,
+        version: Millis,
+    ) {
+        let Some(watch) = self.data.connections.watches.get_mut(order.0.as_str()) else { return };
+        watch.checkout.note_sale(version, work.stamp.now);
+        if self.data.checkouts.get(order).is_none()
+            || self.data.orders.get(order).is_some_and(|known| known.get().version() > version)
+        {
+            return;
+        }
+        // The refusal came too late for the shop.
+        if let Some(known) = self.data.checkouts.get_mut(order)
+            && matches!(known.verdict, CheckoutVerdict::Refused(_))
+        {
+            (known.verdict, known.is_counted) = (CheckoutVerdict::Passed, false);
+            watch.checkout.prevented = watch.checkout.prevented.saturating_sub(1);
+        }
+        self.release_hold(work, order);
+    }
+
+    fn protection_mut(&mut self, channel: &str) -> &mut CheckoutProtection {
+        &mut self.data.connections.watches.entry(channel.into()).or_default().checkout
+    }
+}
+
+impl Checkout {
+    /// The verdict on a request that repeats this one or is older; `None` for a new request.
+    fn settles(&self, at: Millis, cart: Option<u64>) -> Option<CheckoutVerdict> {
+        let is_repeated = (at, cart) == (self.at, self.cart);
+        if !is_repeated && (at > self.at || at == self.at && self.cart.is_some()) {
+            return None;
+        }
+        let stands =
+            is_repeated || cart.is_some() && matches!(self.verdict, CheckoutVerdict::Refused(_));
+        Some(if stands { self.verdict.clone() } else { CheckoutVerdict::Passed })
+    }
+}
+
+/// Returns true if the ledger has taken units for an order.
+fn is_sold(order: &Order) -> bool {
+    order
+        .lines
+        .values()
+        .map(|line| line.implied(order.whole))
+        .any(|units| units.sold > units.cancelled)
+}
