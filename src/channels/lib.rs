@@ -12,6 +12,7 @@
 //! Answers of a channel's API were fetched over TLS and are trusted for that reason. `parser::poll` parses them.
 
 pub mod catalogue;
+pub mod checkout;
 pub mod json;
 pub mod kits;
 pub mod lines;

@@ -39,6 +39,8 @@ pub struct KindSpec {
     pub(crate) compares: bool,
     /// True if it puts shipped units back on sale, until the next push.
     pub resells_shipped: bool,
+    /// The way in which its checkout can ask before it sells.
+    pub checkout: CheckoutSupport,
     /// How a merchant stops a listing from selling at 0; empty if none does.
     pub backorders_advice: &'static str,
     /// The prefix of a full id, if people may give the bare number in its place.
@@ -67,6 +69,17 @@ pub enum Role {
         /// The key that maps its locations to the ledger's.
         locations_key: &'static str,
     },
+}
+
+/// The way in which a kind's checkout can ask before it sells.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CheckoutSupport {
+    /// Its checkouts cannot be refused.
+    None,
+    /// The shop's own code sends the requests.
+    Requests,
+    /// The node's plugin sends them.
+    Plugin,
 }
 
 /// The keys of a kind, and their checks. Each check returns its errors.

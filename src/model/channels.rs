@@ -69,6 +69,9 @@ pub struct ChannelDetails {
     /// Its catalogue.
     #[serde(default)]
     pub catalogue: Option<crate::catalogue::CatalogueDetails>,
+    /// The protection of its checkout.
+    #[serde(default)]
+    pub checkout: Option<crate::checkout::CheckoutDetails>,
     /// Hints for operators: what a push does in this channel, and why it does not work.
     pub notes: Vec<String>,
     /// The conditions of the channel and of its listings, as `/v1/attention` has them. `notes` has a line for each.

@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | `stock`, `movements`, `orders`, `reservations`, `reorder`, `export` | the ledger |
 //! | `changes`, `feeds` | files, their previews and their undo |
-//! | `channels`, `catalogue`, `mapping`, `explain` | channels and what they show |
+//! | `channels`, `catalogue`, `mapping`, `explain`, `checkout` | channels and what they show |
 //! | `conditions`, `attention` | the codes of everything that can be wrong; the list of it |
 //! | `audits` | checks of the channels against the ledger |
 //! | `queue` | topics, messages and dead letters |
@@ -31,6 +31,7 @@ pub mod audits;
 pub mod catalogue;
 pub mod changes;
 pub mod channels;
+pub mod checkout;
 pub mod cluster;
 pub mod conditions;
 pub mod connect;

@@ -418,7 +418,7 @@ fn webhooks(admin: &AdminApi, issuers: Arc<Issuers>) -> WebhookServer {
         intake: intake.publishing(router(config, replica)),
         lull: Lull::of(replica),
         known: admin.read().known(),
-        replica: Arc::clone(replica),
+        cluster: admin.member(),
         issuers,
         measures: Arc::clone(measures),
     }

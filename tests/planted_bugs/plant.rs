@@ -56,7 +56,7 @@ fn workspace() -> PathBuf {
     // Files that were moved or deleted since the last run must not stay in the copy.
     let _ = fs::remove_dir_all(&to);
     let manifest = fs::read_to_string(root.join("Cargo.toml")).unwrap();
-    for folder in ["src", "cluster", "tests", "benches"] {
+    for folder in ["src", "cluster", "tests", "benches", "deploy"] {
         copy(&root.join(folder), &to.join(folder));
     }
     fs::copy(root.join("Cargo.lock"), to.join("Cargo.lock")).unwrap();

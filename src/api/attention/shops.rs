@@ -15,7 +15,7 @@ use super::findings::Findings;
 use super::items::{self, examples, named};
 use super::{faults, local, pushes};
 use crate::AdminApi;
-use crate::channels::erp;
+use crate::channels::{checkout, erp};
 use base::clock::rfc3339;
 use model::attention::AttentionKind;
 use model::conditions::Condition;
@@ -59,6 +59,9 @@ pub(super) fn list(
     check.removal();
     check.locations();
     check.erp();
+    for condition in checkout::conditions(data, name, found.now) {
+        found.add(condition);
+    }
     if let Some(restored) = data.awaits_orders() {
         let shops: Vec<&str> = restored.awaited.iter().map(String::as_str).collect();
         let condition = Condition::restored(shops.join(", "), rfc3339(restored.waits_until()));

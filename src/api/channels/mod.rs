@@ -2,6 +2,7 @@
 
 pub(crate) mod allocation;
 pub(crate) mod catalogue;
+pub(crate) mod checkout;
 pub(crate) mod connect;
 pub(crate) mod drifts;
 pub(crate) mod erp;
@@ -37,7 +38,8 @@ use node::replica::Replica;
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: list, get, pushes::failures, manage::missing, erp::differences, drifts::list,
         allocation::policies, explain::explain, places::get, listings::list, catalogue::get,
-        catalogue::list;
+        catalogue::list, checkout::get, checkout::plugin::get;
+    Admin: checkout::pair;
     Write: places::put, listings::post, catalogue::put, catalogue::read, catalogue::unlink, put,
         pushes::pause, pushes::resume, manage::add, manage::edit, manage::close, manage::open,
         pushes::shadow, pushes::push, pushes::reconcile, pushes::switch, erp::count, drifts::accept,
@@ -228,6 +230,7 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
         }),
         erp: erp::details(state, channel),
         catalogue: Some(crate::channels::catalogue::details(state, name)),
+        checkout: checkout::details(state.data(), name),
         notes: conditions.iter().map(AttentionItem::note).collect(),
         conditions,
     })

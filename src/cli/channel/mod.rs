@@ -2,6 +2,7 @@
 
 pub(crate) mod backorders;
 pub(crate) mod catalogue;
+pub(crate) mod checkout;
 pub(crate) mod connect;
 pub(crate) mod drift;
 pub(crate) mod erp;
@@ -237,6 +238,11 @@ pub(super) enum ChannelCommand {
         after_help = "Example:\n  stockraft channel backorders woo\n  stockraft channel backorders woo intended --all\n  stockraft channel backorders woo unintended 101"
     )]
     Backorders(backorders::BackordersArgs),
+    /// Shows or sets up the protection of a shop's checkout, which refuses the second buyer of a last unit.
+    #[command(
+        after_help = "Example:\n  stockraft channel checkout woo --plugin stockraft.zip\n  stockraft channel checkout woo --pair\n  stockraft channel checkout woo"
+    )]
+    Checkout(checkout::CheckoutArgs),
     /// Maps listings to SKUs from a file with sku, channel, id, and any setting of a listing. Rows with the same SKU and
     /// channel are several listings there.
     #[command(after_help = "Example:\n  stockraft channel map listings.csv\n\n\
@@ -307,6 +313,7 @@ pub(super) async fn run(command: ChannelCommand) -> Result<(), CommandError> {
         ChannelCommand::Catalogue(args) => catalogue::catalogue(args).await?,
         ChannelCommand::Link(args) => Box::pin(catalogue::link(args)).await?,
         ChannelCommand::Backorders(args) => Box::pin(backorders::run(args)).await?,
+        ChannelCommand::Checkout(args) => Box::pin(checkout::run(args)).await?,
         ChannelCommand::Unlink(args) => catalogue::unlink(args).await?,
         ChannelCommand::Listings { channel, unlinked: true, target } => {
             catalogue::unlinked(&target, channel).await?;

@@ -132,7 +132,9 @@ pub(crate) async fn save(
     durable::sync_dir(dir.unwrap_or(Path::new("."))).map_err(failed)?;
     let saved = SavedFile { file: &name, what, index: index.parse().ok(), bytes };
     show(target, &saved, |_| {
-        vec![vec![format!("{name}: {what} as of log index {index}, {bytes} bytes")]]
+        let as_of =
+            saved.index.map(|index| format!(" as of log index {index}")).unwrap_or_default();
+        vec![vec![format!("{name}: {what}{as_of}, {bytes} bytes")]]
     });
     Ok(())
 }

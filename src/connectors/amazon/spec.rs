@@ -10,8 +10,8 @@ use super::quantities::AmazonClient;
 use super::source::AmazonSource;
 use super::{AmazonSettings, connect, parser};
 use crate::kind::{
-    ChannelKind, KindSpec, PollSpec, QuickPolling, Role, SettingsSpec, WebhookDelay, WebhookSecret,
-    WebhookSpec,
+    ChannelKind, CheckoutSupport, KindSpec, PollSpec, QuickPolling, Role, SettingsSpec,
+    WebhookDelay, WebhookSecret, WebhookSpec,
 };
 use crate::lagging::LAG;
 use crate::settings::{ChannelConfig, Millis};
@@ -63,6 +63,7 @@ static SPEC: KindSpec = KindSpec {
     },
     compares: false,
     resells_shipped: false,
+    checkout: CheckoutSupport::None,
     backorders_advice: "",
     id_prefix: None,
     guide: connect::GUIDE,

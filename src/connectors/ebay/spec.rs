@@ -13,8 +13,8 @@ use super::source::EbaySource;
 use super::{Ebay, EbaySettings, connect, parser};
 use crate::connect::{Consent, ConsentReturn};
 use crate::kind::{
-    ChannelKind, KeyIssuer, KindSpec, PollSpec, QuickPolling, Role, SettingsSpec, WebhookDelay,
-    WebhookSecret, WebhookSpec,
+    ChannelKind, CheckoutSupport, KeyIssuer, KindSpec, PollSpec, QuickPolling, Role, SettingsSpec,
+    WebhookDelay, WebhookSecret, WebhookSpec,
 };
 use crate::settings::{ChannelConfig, Secret};
 
@@ -63,6 +63,7 @@ static SPEC: KindSpec = KindSpec {
     },
     compares: false,
     resells_shipped: false,
+    checkout: CheckoutSupport::None,
     backorders_advice: "",
     id_prefix: None,
     guide: connect::GUIDE,

@@ -7,8 +7,8 @@ use super::source::AdapterSource;
 use super::{AdapterOrders, connect, parser};
 use crate::api::ApiError;
 use crate::kind::{
-    ChannelKind, KindSpec, PollSpec, QuickPolling, Role, SettingsSpec, WebhookDelay, WebhookSecret,
-    WebhookSpec,
+    ChannelKind, CheckoutSupport, KindSpec, PollSpec, QuickPolling, Role, SettingsSpec,
+    WebhookDelay, WebhookSecret, WebhookSpec,
 };
 use crate::settings::{ChannelConfig, Secret, Verify};
 
@@ -59,6 +59,7 @@ static SPEC: KindSpec = KindSpec {
     },
     compares: true,
     resells_shipped: false,
+    checkout: CheckoutSupport::Requests,
     backorders_advice: "Switch backorders off in the shop, so that its adapter reports sells_at_zero as false",
     id_prefix: None,
     guide: connect::GUIDE,

@@ -10,8 +10,8 @@ use super::source::OdooSource;
 use super::{Odoo, OdooConfig, OdooErp, OdooSettings, connect};
 use crate::erp::ErpSettings;
 use crate::kind::{
-    ChannelKind, KindSpec, PollSpec, QuickPolling, Role, SettingsSpec, WebhookDelay, WebhookSecret,
-    WebhookSpec,
+    ChannelKind, CheckoutSupport, KindSpec, PollSpec, QuickPolling, Role, SettingsSpec,
+    WebhookDelay, WebhookSecret, WebhookSpec,
 };
 use crate::settings::ChannelConfig;
 
@@ -58,6 +58,7 @@ static SPEC: KindSpec = KindSpec {
     },
     compares: false,
     resells_shipped: false,
+    checkout: CheckoutSupport::None,
     backorders_advice: "",
     id_prefix: None,
     guide: connect::GUIDE,

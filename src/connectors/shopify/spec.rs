@@ -9,8 +9,8 @@ use super::orders::ShopifyOrders;
 use super::source::ShopifySource;
 use super::{ShopifySettings, connect, parser};
 use crate::kind::{
-    ChannelKind, IdOf, KindSpec, PollSpec, QuickPolling, Role, SettingsSpec, WebhookDelay,
-    WebhookSecret, WebhookSpec,
+    ChannelKind, CheckoutSupport, IdOf, KindSpec, PollSpec, QuickPolling, Role, SettingsSpec,
+    WebhookDelay, WebhookSecret, WebhookSpec,
 };
 use crate::settings::ChannelConfig;
 
@@ -66,6 +66,7 @@ static SPEC: KindSpec = KindSpec {
     },
     compares: true,
     resells_shipped: false,
+    checkout: CheckoutSupport::None,
     backorders_advice: "Edit the variant, and clear \"Continue selling when out of stock\"",
     id_prefix: Some(|what| match what {
         IdOf::Listing => "gid://shopify/InventoryItem/",

@@ -9,8 +9,8 @@ use super::quantities::WalmartClient;
 use super::source::WalmartSource;
 use super::{FeedType, WalmartSettings, connect, parser};
 use crate::kind::{
-    ChannelKind, KindSpec, PollSpec, QuickPolling, Role, SettingsSpec, WebhookDelay, WebhookSecret,
-    WebhookSpec,
+    ChannelKind, CheckoutSupport, KindSpec, PollSpec, QuickPolling, Role, SettingsSpec,
+    WebhookDelay, WebhookSecret, WebhookSpec,
 };
 use crate::lagging::LAG;
 use crate::settings::{ChannelConfig, Millis};
@@ -57,6 +57,7 @@ static SPEC: KindSpec = KindSpec {
     },
     compares: false,
     resells_shipped: true,
+    checkout: CheckoutSupport::None,
     backorders_advice: "",
     id_prefix: None,
     guide: connect::GUIDE,

@@ -11,8 +11,8 @@ use super::{WoocommerceOrders, WoocommerceSettings, connect, parser};
 use crate::api::ApiError;
 use crate::connect::{Consent, ConsentReturn};
 use crate::kind::{
-    ChannelKind, KindSpec, PollSpec, QuickPolling, Role, SettingsSpec, WebhookDelay, WebhookSecret,
-    WebhookSpec,
+    ChannelKind, CheckoutSupport, KindSpec, PollSpec, QuickPolling, Role, SettingsSpec,
+    WebhookDelay, WebhookSecret, WebhookSpec,
 };
 use crate::settings::ChannelConfig;
 
@@ -60,6 +60,7 @@ static SPEC: KindSpec = KindSpec {
     },
     compares: false,
     resells_shipped: false,
+    checkout: CheckoutSupport::Plugin,
     backorders_advice: "Edit the product or variation, and set \"Allow backorders?\" to \"Do not allow\"",
     id_prefix: None,
     guide: connect::GUIDE,

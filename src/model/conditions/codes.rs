@@ -346,6 +346,12 @@ codes! {
         "The webhooks of {channel} have stopped arriving, and may go to a server that is down or was replaced.",
         "Point their address or its load balancer at a running server. For automatic failover, set the channel's \
          webhook_url to one of a server's listen.public_urls.";
+    CheckoutsUnchecked = checkouts_unchecked(channel, checkouts): ShopWarning, Warning, OpenChannel,
+        "{channel} got no response in time, and let {checkouts:checkout} proceed without a stock check.",
+        "Their orders count as usual. If no server was down, check that the shop reaches the servers.";
+    CheckoutSilent = checkout_silent(channel): ShopWarning, Warning, OpenChannel,
+        "The checkout of {channel} has stopped asking before it sells, so it can oversell.",
+        "Check that its plugin is active and reaches the servers, or pair it again.";
     WebhooksRejected = webhooks_rejected(channel): ShopWarning, Warning, OpenChannel,
         "A webhook for {channel} had a wrong signature in the last 10 minutes, and was rejected.",
         "If the shop sent it, give both the same secret.";

@@ -73,6 +73,8 @@ pub(super) struct LedgerMetrics {
     missing: Family<OfChannel, Gauge>,
     /// Units that each channel holds and does not sell.
     held: Family<OfChannel, Gauge>,
+    /// Checkouts of each channel that were refused.
+    prevented: Family<OfChannel, Gauge>,
     /// When another program was last seen to write each channel's quantities, in seconds since 1970.
     overwritten: Family<OfChannel, Gauge>,
     /// Calls made today to each channel with a daily limit.
@@ -138,6 +140,7 @@ impl LedgerMetrics {
             set(&self.uncounted, usize::try_from(counts.uncounted).unwrap_or(usize::MAX));
             set(&self.missing, usize::try_from(counts.missing).unwrap_or(0));
             set(&self.held, usize::try_from(counts.held).unwrap_or(0));
+            set(&self.prevented, usize::try_from(data.protection(name).prevented).unwrap_or(0));
             let overwritten = channel.second_writer.seen_at.unwrap_or(0) / SECOND_MS;
             set(&self.overwritten, usize::try_from(overwritten).unwrap_or(usize::MAX));
             if channel.definition.per_day > 0 {
@@ -213,7 +216,7 @@ impl LedgerMetrics {
     }
 
     /// The gauges by channel, each with its name and its help.
-    const fn of_channels(&self) -> [(&'static str, &'static str, &Family<OfChannel, Gauge>); 9] {
+    const fn of_channels(&self) -> [(&'static str, &'static str, &Family<OfChannel, Gauge>); 10] {
         [
             (
                 "channel_unauthorised",
@@ -226,6 +229,7 @@ impl LedgerMetrics {
             ("listings_uncounted", "Listings that wait for a first count", &self.uncounted),
             ("units_missing", "Units gone from a channel without an order", &self.missing),
             ("units_held", "Units that a channel holds and nobody sells", &self.held),
+            ("oversells_prevented", "Checkouts that were refused", &self.prevented),
             (
                 "channel_overwritten_timestamp_seconds",
                 "When another program was last seen to write a channel's quantities",

@@ -20,6 +20,8 @@ const LATE_SAMPLES_MIN: usize = 2;
 const PROOF_SAMPLES_MIN: usize = 10;
 /// How long a channel stays late. A queue that is emptied once a minute ends each burst with prompt webhooks.
 const STAYS_LATE_MS: Millis = 10 * MINUTE_MS;
+/// How long a sale without a timely webhook disproves a shop's claim to report at once.
+const MISSED_FOR_MS: Millis = 5 * MINUTE_MS;
 /// Most sales of a channel that wait for their webhook.
 const AWAITED_MAX: usize = 256;
 
@@ -58,6 +60,10 @@ pub struct WebhookReport {
     pub unreadable: u64,
     /// The state of their way to the nodes.
     pub path: WebhookPath,
+    /// True if a poll lately found a sale whose webhook did not follow in time.
+    pub has_missed_sale: bool,
+    /// True if the shop reports each change at once, besides its webhooks. The poller sets it.
+    pub has_events: bool,
 }
 
 /// The delays of the channels that this node can poll.
@@ -72,6 +78,7 @@ struct ChannelDelays {
     /// Sales that a poll found first, oldest first.
     awaited: VecDeque<FoundSale>,
     late_until: Millis,
+    missed_until: Millis,
     unreadable: u64,
     path: WebhookPath,
     /// The time after which sales were last counted as unheard.
@@ -209,6 +216,9 @@ impl ChannelDelays {
             sale.is_overdue = now.saturating_sub(sale.at) > LATE_MS;
             overdue += usize::from(sale.is_overdue);
         }
+        if overdue > 0 {
+            self.missed_until = now.saturating_add(MISSED_FOR_MS);
+        }
         (0..overdue).for_each(|_| self.sample(None, now));
         let punctuality = if self.has_late_samples() || now < self.late_until {
             Punctuality::Late
@@ -220,7 +230,14 @@ impl ChannelDelays {
         let mut delays: Vec<Millis> = self.samples.iter().flatten().copied().collect();
         delays.sort_unstable();
         let delay_ms = delays.get(delays.len() / 2).copied();
-        WebhookReport { punctuality, delay_ms, unreadable: self.unreadable, path: self.path }
+        WebhookReport {
+            punctuality,
+            delay_ms,
+            unreadable: self.unreadable,
+            path: self.path,
+            has_missed_sale: now < self.missed_until,
+            has_events: false,
+        }
     }
 }
 

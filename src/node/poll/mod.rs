@@ -262,7 +262,10 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     }
 
     fn webhooks(&self) -> WebhookReport {
-        self.measures.webhook_delays.report(&self.channel.name, (self.clock)())
+        let (name, now) = (&self.channel.name, (self.clock)());
+        let report = self.measures.webhook_delays.report(name, now);
+        let is_claimed = self.cluster.look(|state| state.data().protection(name).sends_events(now));
+        WebhookReport { has_events: is_claimed && !report.has_missed_sale, ..report }
     }
 
     fn allowed_calls(&self) -> AllowedCalls {

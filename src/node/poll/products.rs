@@ -204,7 +204,12 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             {
                 polls.due = Instant::now();
             }
-            if let Some(every) = every.filter(|_| polls.due <= Instant::now()) {
+            // A shop that reports its changes needs only the wide polls.
+            let rests = poll.products.is_none()
+                && polls.round.is_none()
+                && !polls.is_wide((self.clock)())
+                && self.webhooks().has_events;
+            if let Some(every) = every.filter(|_| !rests && polls.due <= Instant::now()) {
                 self.poll_products_page(polls, &known, every).await;
             }
         }

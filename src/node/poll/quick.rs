@@ -39,6 +39,8 @@ const DAY_PARTS: u64 = 10;
 const SCARCE: Duration = Duration::from_secs(60);
 /// Time between the quick polls that notice when prompt webhooks stop.
 const WATCHFUL: Duration = Duration::from_secs(30);
+/// The same for a shop that reports its changes itself. On an idle shop, these polls also make the plugin send its status.
+const WITH_EVENTS: Duration = Duration::from_secs(60);
 
 /// The least overlap of a full poll that the state asks for, if the kind lists changes at once.
 const SHORT_OVERLAP_MS: Millis = 30 * SECOND_MS;
@@ -166,12 +168,15 @@ impl QuickPolls {
     /// The time between quick polls, if there are any now, and its reason.
     fn interval_now(
         &self,
-        WebhookReport { punctuality, path, .. }: WebhookReport,
+        WebhookReport { punctuality, path, has_events, .. }: WebhookReport,
         allowed: AllowedCalls,
     ) -> (Option<Duration>, &'static str) {
         let delay = self.kind.webhooks.delay;
         let (wanted, reason) = match (self.interval, punctuality) {
             _ if self.every.is_zero() => (None, "poll.every is 0"),
+            (Some(interval), _) if has_events => {
+                (Some(interval.max(WITH_EVENTS)), "the shop reports changes at once")
+            }
             _ if path == WebhookPath::Broken && self.while_broken.is_some() => {
                 (self.while_broken, "webhooks go to a lost node")
             }

@@ -1,4 +1,4 @@
-//! Tells the cluster at which addresses this node receives a channel's webhooks, and that the channel sends any.
+//! Tells the cluster at which addresses this node receives a channel's webhooks and checkouts, and that it sends webhooks.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -28,6 +28,10 @@ pub async fn run(
 ) {
     let name = &channel.name;
     let mut has_rested = false;
+    let needs_urls = || {
+        channel.webhook_url.is_some()
+            || cluster.look(|state| state.data().protection(name).is_active)
+    };
     loop {
         let status = cluster.status();
         let route = cluster.look(|state| {
@@ -41,14 +45,19 @@ pub async fn run(
             continue;
         };
         let is_heard = has_rested && metrics.webhook_delays.heard_ms(name).is_some();
-        let event = if channel.webhook_url.is_some() && route.addresses_of(status.id).ne(&urls) {
+        let is_needed = needs_urls();
+        let event = if is_needed && route.addresses_of(status.id).ne(&urls) {
             let members = status.members.iter().map(|known| known.member.id).collect();
             RouteEvent::Addresses { node: status.id, urls: urls.clone(), members }
         } else if is_heard && !route.was_heard && status.role == Role::Leader {
             RouteEvent::Heard
         } else {
-            tokio::time::sleep(LOOK).await;
-            has_rested = true;
+            let paired = async {
+                while is_needed || !needs_urls() {
+                    tokio::time::sleep(RETRY).await;
+                }
+            };
+            has_rested |= tokio::time::timeout(LOOK, paired).await.is_err();
             continue;
         };
         let command =

@@ -24,8 +24,9 @@ use crate::listen;
 use crate::listen::ClientBody;
 use crate::metrics::NodeMetrics;
 use crate::metrics::notes::{ChannelWork, NoteKind};
+use crate::replica::agreed::ClusterMember;
 use crate::replica::lull::Lull;
-use crate::replica::{self, Known, Shared};
+use crate::replica::{self, Known};
 use crate::webhook::issuers::Issuers;
 use crate::webhook::keyring::KeyLookup;
 use base::clock;
@@ -34,6 +35,7 @@ use config::{ChannelConfig, Config};
 
 pub mod announce;
 mod body;
+pub mod checkout;
 pub mod issuers;
 pub mod keyring;
 
@@ -52,8 +54,8 @@ pub struct WebhookServer {
     pub lull: Lull,
     /// The channels that the cluster knows.
     pub known: watch::Receiver<Known>,
-    /// The replica, which knows where subscriptions have moved.
-    pub replica: Shared,
+    /// The cluster, which decides checkouts and knows where subscriptions have moved.
+    pub cluster: ClusterMember,
     /// Fetches and caches the public keys that some channels sign with.
     pub issuers: Arc<Issuers>,
     /// The node's metrics.
@@ -104,6 +106,11 @@ impl WebhookServer {
         if request.uri().path() == "/healthz" {
             return respond((StatusCode::OK, json!({ "ok": true })));
         }
+        if request.uri().path().starts_with(checkout::PREFIX) {
+            return respond(
+                Box::pin(self.checkout(request)).await.unwrap_or_else(|refusal| refusal),
+            );
+        }
         let known = channel_name(request.uri()).and_then(|name| self.config.channel(name));
         let label = known.map_or("unknown", |channel| &channel.name).to_string();
         let is_from_sns = known.is_some_and(|channel| channel.kind.has_key("sns"));
@@ -133,14 +140,7 @@ impl WebhookServer {
         let (head, body) = request.into_parts();
         let whole = self.body(&head, body).await?;
         let body = &whole.bytes;
-        let request = channels::SignedRequest {
-            method: &head.method,
-            target: head.uri.path_and_query().map_or("/", |target| target.as_str()),
-            headers: &head.headers,
-            body,
-            now_ms: clock::machine_ms(),
-        };
-        let parsed = match self.judge(channel, &request).await? {
+        let parsed = match self.judge(channel, &signed(&head, body)).await? {
             SignatureVerdict::Ping => return Ok(ignored("an activation ping")),
             SignatureVerdict::Genuine(verified) => {
                 Caller::prove(&head.extensions);
@@ -153,6 +153,17 @@ impl WebhookServer {
         };
         // The headers share the connection's buffer, which is used again only once they are gone.
         drop(head);
+        self.store(channel, parsed, body, received_ms).await
+    }
+
+    /// Makes an authentic webhook durable.
+    async fn store(
+        &self,
+        channel: &ChannelConfig,
+        parsed: Parsed,
+        body: &[u8],
+        received_ms: u64,
+    ) -> Result<Answer, Answer> {
         self.lull.wait().await;
         let router = self.intake.router();
         match deliver(router, &channel.name, parsed, body, received_ms) {
@@ -236,7 +247,7 @@ impl WebhookServer {
         self.lull.wait().await;
         // The response covers the address, which is this node's own after a move.
         let moved = channel.webhook_url.as_deref().and_then(|configured| {
-            let replica = replica::read(&self.replica);
+            let replica = replica::read(&self.cluster.replica);
             let url =
                 replica.state().data().connections.watches.get(name)?.route.current(configured);
             self.config.public_urls().contains(url).then(|| channel.at_address(url))
@@ -269,6 +280,16 @@ impl WebhookServer {
             }
             (false, _) => Err(refuse(StatusCode::NOT_FOUND, "there is no such channel")),
         }
+    }
+}
+
+fn signed<'a>(head: &'a Parts, body: &'a [u8]) -> channels::SignedRequest<'a> {
+    channels::SignedRequest {
+        method: &head.method,
+        target: head.uri.path_and_query().map_or("/", |target| target.as_str()),
+        headers: &head.headers,
+        body,
+        now_ms: clock::machine_ms(),
     }
 }
 

@@ -1,7 +1,8 @@
-//! Text around the JSON of an answer, the count of its values, and its personal data.
+//! Text around the JSON of an answer, the count of its values, its personal data, and the request of a checkout.
 
-use channels::{json, personal};
+use channels::{Verified, checkout, json, personal};
 use serde_json::Value;
+use state::sync::checkout::CheckoutStep;
 
 pub(crate) fn any(input: &[u8]) {
     assert!(!json::describe(input).contains(char::is_control));
@@ -10,6 +11,11 @@ pub(crate) fn any(input: &[u8]) {
     if serde_json::from_slice::<Value>(input).is_ok() {
         assert!(serde_json::from_slice::<Value>(&stripped).is_ok());
         assert!(serde_json::from_slice::<json::AnyJson>(input).is_ok());
+    }
+    if let Ok(request) = checkout::parse(Verified::before(input), 0)
+        && let CheckoutStep::Hold(order, cart) = request.step
+    {
+        assert!(!order.is_empty() && cart.lines.iter().all(|line| line.units.quantity > 0));
     }
     let Some(found) = json::find(input) else { return };
     let found = input.get(found).expect("it lies within the input");

@@ -2,6 +2,7 @@
 //! opening count, `link` links its listings, and `live` lets it be told its quantities. `backorders` lists those that sell at 0.
 
 mod backorders;
+mod checkout;
 mod connect;
 mod disconnect;
 mod edits;
@@ -37,6 +38,9 @@ pub(super) const ROUTES: &[Route] = routes![
     page "channels/edits" => edits::page,
     action "channels/edits" => edits::choose,
     action "channels/drifts" => edits::decide,
+    page "channels/checkout" => checkout::page,
+    page "channels/plugin" => checkout::plugin,
+    action "channels/pairing" => checkout::pair,
     action "channels/switch" => switch,
     action "channels/locations" => sell_from,
     action "channels/connect" => connect::connect,

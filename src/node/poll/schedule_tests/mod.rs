@@ -13,6 +13,7 @@ use state::command::origin::{Lane, Origin};
 use state::command::{ApiRequest, ListingSpec, MovementRequest, Movements, Segment};
 use state::ledger::MovementKind;
 use state::order::LineImage;
+use state::sync::checkout::{CheckoutRequest, CheckoutStep, ShopStatus};
 use state::{Command, Reply, Stamp, State};
 
 use super::*;
@@ -269,6 +270,18 @@ impl World {
         self.shop.lock().calls - before
     }
 
+    /// Lets minutes pass in which the shop claims to report its changes. Returns the pages that were requested.
+    async fn calls_with_events(&self, minutes: usize) -> usize {
+        let mut calls = 0;
+        for _ in 0..minutes {
+            let status = ShopStatus { is_active: true, sends_events: true, unchecked: 0 };
+            let request = CheckoutRequest { at: self.now(), step: CheckoutStep::Status(status) };
+            self.apply(Command::Checkout { channel: "shop".into(), request });
+            calls += self.calls_in(MINUTE).await;
+        }
+        calls
+    }
+
     /// Lets a minute pass with 10 mugs on sale. Then they are gone without an order, and the node reads that.
     async fn lose_mugs(&self, received: i64) {
         let spec = ListingSpec { id: "11".into(), ..ListingSpec::default() };
@@ -328,6 +341,20 @@ async fn polls_are_as_quick_as_webhooks_are_late() {
         world.calls_in(Duration::from_secs(205)).await;
         assert_eq!((world.calls_in(MINUTE).await, world.reason()), (late, "webhooks are late"));
     }
+}
+
+// A shop with the plugin would still get 30 polls a minute, or a broken plugin would delay each sale by a minute.
+#[tokio::test(start_paused = true)]
+async fn polls_rest_while_the_shop_reports_its_changes() {
+    let world = World::start("woocommerce", "poll = { audit = \"0s\" }", Shop::default());
+    world.apply(Command::UseVersion(state::machine::versions::KNOWN));
+    world.calls_in(SECOND).await;
+    assert_eq!(world.calls_with_events(10).await, 12, "ten quick polls and two full ones");
+    world.calls_in(3 * MINUTE).await;
+    assert_eq!(world.calls_in(MINUTE).await, 30, "the plugin is silent");
+    world.sell();
+    world.calls_with_events(2).await;
+    assert_eq!(world.calls_with_events(1).await, 30, "the plugin has missed a sale");
 }
 
 // Polls would take the calls that pushes need, or a slow shop's processor, or more than the operator allows.

@@ -171,3 +171,15 @@ async fn fetches_are_neither_many_nor_repeated() {
     world.calls_in(20 * MINUTE).await;
     assert_eq!(world.in_catalogue(|all| (all.readings, all.look_ups)), (2, 1));
 }
+
+// Polls of products alone would be six requests a minute to an idle shop with the plugin.
+#[tokio::test(start_paused = true)]
+async fn products_are_seldom_polled_while_the_shop_reports_them() {
+    let world = World::with_catalogue("woocommerce", 0).await;
+    world.calls_with_events(1).await;
+    world.save("new", 1);
+    world.calls_with_events(5).await;
+    assert!(!world.lists_after("new", SECOND).await);
+    world.calls_with_events(5).await;
+    assert!(world.lists_after("new", SECOND).await);
+}

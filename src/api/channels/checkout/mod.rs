@@ -1,0 +1,99 @@
+//! `/v1/channels/{channel}/checkout`: the protection of a shop's checkout, and its setup.
+
+pub(crate) mod plugin;
+
+use axum::extract::State;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use connectors::ChannelKind;
+use connectors::kind::CheckoutSupport;
+use serde_json::json;
+use state::{Data, Millis};
+
+use crate::http::extract::{Json, Path};
+use crate::{AdminApi, Problem};
+use base::clock::{now_ms, rfc3339};
+use model::checkout::{CheckoutDetails, CheckoutPairing, ProtectionStatus};
+use model::conditions::Condition;
+use node::webhook::checkout;
+
+pub(super) fn details(data: &Data, name: &str) -> Option<CheckoutDetails> {
+    let (definition, now) = (&data.channels.get(name)?.definition, now_ms());
+    let support =
+        ChannelKind::named(&definition.kind).map_or(CheckoutSupport::None, |of| of.checkout);
+    let protection = data.protection(name);
+    let status = match support {
+        CheckoutSupport::None => ProtectionStatus::Unsupported,
+        _ if !protection.is_active => ProtectionStatus::Off,
+        _ if protection.is_silent(now) => ProtectionStatus::Silent,
+        _ if definition.shadow => ProtectionStatus::Watching,
+        _ => ProtectionStatus::Protected,
+    };
+    Some(CheckoutDetails {
+        status: status.into(),
+        has_plugin: support == CheckoutSupport::Plugin,
+        heard_at: protection.heard.map(rfc3339),
+        oversells_prevented: protection.prevented,
+        unchecked: protection.unchecked(now).map_or(0, |(count, _)| count),
+    })
+}
+
+/// The conditions of a shop that has sold without a check.
+pub(crate) fn conditions(data: &Data, name: &str, now: Millis) -> impl Iterator<Item = Condition> {
+    let protection = data.protection(name);
+    let unchecked = protection
+        .unchecked(now)
+        .map(|(count, at)| Condition::checkouts_unchecked(name, count).since(at));
+    let bypassed =
+        protection.bypassed_since(now).map(|at| Condition::checkout_silent(name).since(at));
+    unchecked.into_iter().chain(bypassed)
+}
+
+fn known(admin: &AdminApi, name: &str) -> Result<CheckoutDetails, Problem> {
+    details(admin.read().state().data(), name).ok_or_else(|| admin.no_channel(name))
+}
+
+/// The protection of a channel's checkout.
+#[utoipa::path(get, path = "/v1/channels/{channel}/checkout", operation_id = "get_checkout",
+    tag = "channels", params(("channel" = String, Path)),
+    responses((status = 200, body = CheckoutDetails), (status = 404, body = Problem)))]
+pub(crate) async fn get(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+) -> Result<Json<CheckoutDetails>, Problem> {
+    known(&admin, &name).map(Json)
+}
+
+/// Reveals the secret and the addresses with which a shop asks before it sells.
+///
+/// The secret changes only with that of the channel.
+#[utoipa::path(post, path = "/v1/channels/{channel}/checkout/pairing", operation_id = "pair_checkout",
+    tag = "channels", params(("channel" = String, Path)),
+    responses((status = 200, body = CheckoutPairing), (status = 404, body = Problem),
+        (status = 422, description = "Its checkouts cannot be refused, or a secret or an address is missing", body = Problem)))]
+pub(crate) async fn pair(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+) -> Result<Json<CheckoutPairing>, Problem> {
+    let wrong = |why: &str| Problem::unprocessable("rejected", why);
+    if known(&admin, &name)?.status == ProtectionStatus::Unsupported {
+        return Err(wrong(
+            "the checkouts of this kind of channel cannot be refused: give it safety stock, or split the stock",
+        ));
+    }
+    let channel = admin.config.channel(&name);
+    let (channel, secret) = channel
+        .and_then(|channel| Some((channel, checkout::secrets(channel).into_iter().next()?)))
+        .ok_or_else(|| {
+            wrong("this node has no shared secret of the channel: add one to its `secrets`")
+        })?;
+    let urls = checkout::urls(&admin.config, admin.read().state().data(), channel);
+    if urls.is_empty() {
+        return Err(wrong(
+            "no public address is known: set the channel's webhook_url, or listen.public_urls",
+        ));
+    }
+    let code =
+        STANDARD.encode(json!({ "channel": name, "secret": secret, "urls": urls }).to_string());
+    Ok(Json(CheckoutPairing { code, secret, urls }))
+}

@@ -1,0 +1,54 @@
+//! `stockraft channel checkout`: the protection of a shop's checkout.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use crate::cli::ask::{ask, client};
+use crate::cli::output::{cell, headings, line, show};
+use crate::cli::stock::export::{SHARED, save};
+use crate::cli::{CommandError, NodeAddress};
+use client::ApiCall;
+use model::checkout::{CheckoutDetails, CheckoutPairing};
+
+#[derive(Args)]
+pub(crate) struct CheckoutArgs {
+    /// The channel.
+    channel: String,
+    /// Saves the shop's plugin as this zip file.
+    #[arg(long, value_name = "FILE", conflicts_with = "pair")]
+    plugin: Option<PathBuf>,
+    /// Prints the secret pairing code, to paste into the plugin.
+    #[arg(long)]
+    pair: bool,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+pub(crate) async fn run(args: CheckoutArgs) -> Result<(), CommandError> {
+    let CheckoutArgs { channel, plugin, pair, target } = args;
+    if let Some(file) = plugin {
+        let call = ApiCall::get(&["v1", "channels", &channel, "checkout", "plugin"]);
+        let download = client(&target)?.download(call.target()?).await?;
+        save(&target, download, &file, "the plugin", SHARED).await?;
+    } else if pair {
+        let call = ApiCall::post(&["v1", "channels", &channel, "checkout", "pairing"]);
+        let pairing = ask::<CheckoutPairing>(&target, call).await?;
+        show(&target, &pairing, |of| vec![vec![line(&of.code)]]);
+    } else {
+        let call = ApiCall::get(&["v1", "channels", &channel, "checkout"]);
+        let details = ask::<CheckoutDetails>(&target, call).await?;
+        show(&target, &details, |of| {
+            vec![
+                headings(&["checkout", "last heard", "oversells prevented", "unchecked"]),
+                vec![
+                    cell(&of.status),
+                    cell(&of.heard_at),
+                    cell(&of.oversells_prevented),
+                    cell(&of.unchecked),
+                ],
+            ]
+        });
+    }
+    Ok(())
+}

@@ -1,0 +1,126 @@
+//! `/checkout/{channel}`: the requests of a shop's checkout, and its events.
+//!
+//! A hold needs a decision, so it is committed before the response and never waits in the inbox.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use base::clock;
+use base::http::Caller;
+use channels::signature::{self, Scheme, SignatureVerdict};
+use channels::{BadSignature, Verified};
+use cluster::codec;
+use config::{ChannelConfig, Config};
+use connectors::kind::CheckoutSupport;
+use connectors::settings::canonical_url;
+use hyper::{Method, Request, StatusCode, Uri};
+use serde_json::json;
+use state::sync::checkout::CheckoutVerdict;
+use state::{Command, Data, Reply};
+
+use super::{Answer, WebhookServer, come_back, refuse, signed};
+use crate::listen::ClientBody;
+use crate::replica::agreed::ClusterView as _;
+
+/// The beginning of the paths.
+pub(super) const PREFIX: &str = "/checkout/";
+/// No buyer waits longer.
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The secrets that a channel's checkout may sign with, the current one first.
+#[must_use]
+pub fn secrets(channel: &ChannelConfig) -> Vec<String> {
+    let own = channel.secrets.iter();
+    own.filter_map(|secret| channels::checkout::secret(&channel.name, secret.expose())).collect()
+}
+
+/// The addresses of a channel's checkout at all nodes, that of its webhooks first.
+#[must_use]
+pub fn urls(config: &Config, data: &Data, channel: &ChannelConfig) -> Vec<String> {
+    let route = data.connections.watches.get(&channel.name).map(|watch| &watch.route);
+    let announced = route.into_iter().flat_map(|route| &route.addresses);
+    let announced = announced.filter(|(_, nodes)| !nodes.is_empty()).map(|(url, _)| url.clone());
+    let first = channel.webhook_url.as_deref().map(canonical_url);
+    let mut all: Vec<String> =
+        first.into_iter().chain(config.public_urls()).chain(announced).collect();
+    // A node behind a proxy names its listener on loopback, which no shop elsewhere can reach.
+    let (is_local, mut seen) = (all.iter().all(|url| is_loopback(url)), BTreeSet::new());
+    all.retain(|url| (is_local || !is_loopback(url)) && seen.insert(url.clone()));
+    all.iter().map(|url| format!("{url}{PREFIX}{}", channel.name)).collect()
+}
+
+fn is_loopback(url: &str) -> bool {
+    url.parse::<Uri>().is_ok_and(|uri| uri.host().is_some_and(connectors::settings::is_loopback))
+}
+
+impl WebhookServer {
+    pub(super) async fn checkout(&self, request: Request<ClientBody>) -> Result<Answer, Answer> {
+        let received_ms = clock::now_ms();
+        let (head, body) = request.into_parts();
+        if head.method != Method::POST {
+            return Err(refuse(StatusCode::METHOD_NOT_ALLOWED, "send it by POST"));
+        }
+        let path = head.uri.path().strip_prefix(PREFIX).unwrap_or_default();
+        let of_event = path.strip_suffix("/events");
+        let channel = self.channel(of_event.unwrap_or(path))?;
+        if channel.kind.checkout == CheckoutSupport::None {
+            return Err(refuse(
+                StatusCode::NOT_FOUND,
+                "this kind of channel has no checkout protection",
+            ));
+        }
+        let whole = self.body(&head, body).await?;
+        let scheme = Scheme::standard_webhooks(&secrets(channel)).map_err(|_| BadSignature);
+        let verdict =
+            scheme.and_then(|of| signature::verify(&of, &signed(&head, &whole.bytes), None));
+        let Ok(SignatureVerdict::Genuine(verified)) = verdict else {
+            let why = "signature not accepted: check the shop's clock, or pair it again";
+            return Err(refuse(StatusCode::UNAUTHORIZED, why));
+        };
+        Caller::prove(&head.extensions);
+        if let Some(site) = channel.meaning.sites.stranger(&head.headers) {
+            let why = format!(
+                "{site} is not the channel's address: if it is no copy, add it to the channel's `sites`"
+            );
+            return Err(refuse(StatusCode::FORBIDDEN, &why));
+        }
+        if of_event.is_none() {
+            return self.decide(channel, verified).await;
+        }
+        let parsed = connectors::parse(channel, &head.headers, verified);
+        self.store(channel, parsed, &whole.bytes, received_ms).await
+    }
+
+    async fn decide(&self, channel: &ChannelConfig, body: Verified<'_>) -> Result<Answer, Answer> {
+        let request = channels::checkout::parse(body, clock::machine_ms())
+            .map_err(|why| refuse(StatusCode::BAD_REQUEST, &why))?;
+        // The shop needs its time for another region.
+        if !self.cluster.status().reaches_leader() {
+            return Err(come_back("this node reaches no leader"));
+        }
+        self.lull.wait().await;
+        if self.cluster.look(state::State::is_copy) {
+            return Err(come_back("this cluster is a copy that is not activated"));
+        }
+        let command = Command::Checkout { channel: channel.name.clone(), request };
+        let reply = self.cluster.propose(&command, PROPOSE_TIMEOUT).await;
+        let reply = reply.map_err(|error| come_back(&error.to_string()))?;
+        let response = match codec::decode(&reply.bytes) {
+            Ok(Reply::Checkout(CheckoutVerdict::Held)) => json!({ "result": "held" }),
+            Ok(Reply::Checkout(CheckoutVerdict::Passed)) => json!({ "result": "passed" }),
+            Ok(Reply::Checkout(CheckoutVerdict::Released)) => json!({ "result": "released" }),
+            Ok(Reply::Checkout(CheckoutVerdict::Refused(lacking))) => {
+                let lacking = lacking
+                    .iter()
+                    .map(|of| json!({ "listing": of.listing, "available": of.available }));
+                json!({ "result": "refused", "lacking": lacking.collect::<Vec<_>>() })
+            }
+            Ok(Reply::Done) => {
+                let urls = self.cluster.look(|state| urls(&self.config, state.data(), channel));
+                json!({ "result": "noted", "urls": urls })
+            }
+            _ => return Err(come_back("the cluster did not accept the request")),
+        };
+        Ok((StatusCode::OK, response))
+    }
+}
