@@ -3,10 +3,11 @@
 
 It is also a small shop of its own, which keeps products and orders in SQLite. To connect your shop, write
 `set_quantity`, `get_quantity`, `list_changes` and `find_listings` anew, and send its orders as `tell_orders` does.
-docs/channels/generic.md has the protocol.
+docs/channels/generic.md has the protocol, and docs/channels/checkout.md that of `may_sell`.
 
     export ADAPTER_SECRET=whsec_...                  # `secrets` of the channel in the node's config
     export ADAPTER_WEBHOOKS=http://127.0.0.1:8080/webhooks/webshop
+    export ADAPTER_PAIRING=$(stockraft channel checkout webshop --pair)   # optional: asks before each sale
     python3 deploy/examples/adapter.py 9100 webshop.db MUG-01 TEE-M
     curl http://127.0.0.1:9100/                      # what customers can buy
     curl http://127.0.0.1:9100/buy -d '{"sku": "MUG-01", "quantity": 2}'
@@ -21,8 +22,10 @@ import sys
 import threading
 import time
 import urllib.request
+import uuid
 from contextlib import closing
 from datetime import datetime, timezone
+from http.client import HTTPException
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 KEY = base64.b64decode(os.environ["ADAPTER_SECRET"].removeprefix("whsec_"))
@@ -30,6 +33,10 @@ WEBHOOKS = os.environ["ADAPTER_WEBHOOKS"]
 PORT, DATABASE, SKUS = int(sys.argv[1]), sys.argv[2], sys.argv[3:]
 PAGE = 100
 BODY_BYTES_MAX = 1 << 20
+PAIRING = json.loads(base64.b64decode(os.environ.get("ADAPTER_PAIRING", "")) or "null")
+CHECKOUT_WAIT_S = float(os.environ.get("ADAPTER_CHECKOUT_WAIT_S", 2))
+CHECKOUT_PAUSE_S = 30
+checkout = {"urls": [], "unchecked": 0, "paused_until": 0}
 
 
 def database():
@@ -41,9 +48,17 @@ def now():
     return datetime.now(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
-def signature(message_id, seconds, body):
+def signature(message_id, seconds, body, key=KEY):
     signed = f"{message_id}.{seconds}.".encode() + body
-    return "v1," + base64.b64encode(hmac.new(KEY, signed, hashlib.sha256).digest()).decode()
+    return "v1," + base64.b64encode(hmac.new(key, signed, hashlib.sha256).digest()).decode()
+
+
+def post(url, message_id, message, key, timeout):
+    body, seconds = json.dumps(message).encode(), str(int(time.time()))
+    headers = {"content-type": "application/json", "webhook-id": message_id,
+               "webhook-timestamp": seconds, "webhook-signature": signature(message_id, seconds, body, key)}
+    with urllib.request.urlopen(urllib.request.Request(url, body, headers), timeout=timeout) as response:
+        return response.read()
 
 
 def is_signed(headers, body):
@@ -90,6 +105,36 @@ def delivery(order):
     return {"type": "order.created", "timestamp": changed, "data": {"order": str(number), "lines": lines}}
 
 
+def ask(request):
+    """Sends a request of the checkout to one node after the other. The result is empty if none responds."""
+    request = {**request, "at_ms": int(time.time() * 1000)}
+    key = base64.b64decode(PAIRING["secret"].removeprefix("whsec_"))
+    urls = dict.fromkeys(PAIRING["urls"] + checkout["urls"])
+    for url in urls:
+        try:
+            return json.loads(post(url, uuid.uuid4().hex, request, key, CHECKOUT_WAIT_S / len(urls)))
+        except (OSError, ValueError, HTTPException) as error:
+            print(url, "failed:", error, flush=True)
+    return {}
+
+
+def may_sell(order, sku, quantity):
+    """Holds the units before the payment. Without a response the sale proceeds, and the next ones do not wait."""
+    if time.monotonic() >= checkout["paused_until"]:
+        response = ask({"type": "hold", "order": str(order), "lines": [{"listing": sku, "quantity": quantity}]})
+        if response:
+            return response.get("result") != "refused"
+        checkout["paused_until"] = time.monotonic() + CHECKOUT_PAUSE_S
+    checkout["unchecked"] += 1
+    return True
+
+
+def send_status():
+    while PAIRING:
+        checkout["urls"] = ask({"type": "status", "unchecked": checkout["unchecked"]}).get("urls", checkout["urls"])
+        time.sleep(60)
+
+
 def buy(shop, basket):
     """A customer buys: the shop takes the units off what it shows, and keeps the order."""
     sku, quantity = basket["sku"], int(basket["quantity"])
@@ -97,7 +142,13 @@ def buy(shop, basket):
     if quantity < 1 or not shop.execute(take, (quantity, sku, quantity)).rowcount:
         return {"error": "there are not so many"}
     order = "INSERT INTO orders (sku, quantity, changed) VALUES (?, ?, ?)"
-    return {"order": shop.execute(order, (sku, quantity, now())).lastrowid}
+    number = shop.execute(order, (sku, quantity, now())).lastrowid
+    if PAIRING and not may_sell(number, sku, quantity):
+        # A rollback would give the number to the next order.
+        shop.execute("DELETE FROM orders WHERE id = ?", (number,))
+        shop.execute("UPDATE products SET units = units + ? WHERE sku = ?", (quantity, sku))
+        return {"error": "out of stock"}
+    return {"order": number}
 
 
 def tell_orders():
@@ -108,11 +159,7 @@ def tell_orders():
             with database() as shop:
                 untold = "SELECT id, sku, quantity, changed FROM orders WHERE NOT told ORDER BY id"
                 for order in shop.execute(untold).fetchall():
-                    body, message_id = json.dumps(delivery(order)).encode(), f"order-{order[0]}"
-                    seconds = str(int(time.time()))
-                    headers = {"content-type": "application/json", "webhook-id": message_id,
-                               "webhook-timestamp": seconds, "webhook-signature": signature(message_id, seconds, body)}
-                    urllib.request.urlopen(urllib.request.Request(WEBHOOKS, body, headers), timeout=10).close()
+                    post(WEBHOOKS, f"order-{order[0]}", delivery(order), KEY, 10)
                     shop.execute("UPDATE orders SET told = 1 WHERE id = ?", (order[0],))
         except (OSError, sqlite3.Error) as error:
             print("orders are told later:", error, flush=True)
@@ -172,4 +219,5 @@ with database() as new:
                 " quantity INTEGER NOT NULL, changed TEXT NOT NULL, told INTEGER NOT NULL DEFAULT 0)")
     new.executemany("INSERT OR IGNORE INTO products (sku) VALUES (?)", [(sku,) for sku in SKUS])
 threading.Thread(target=tell_orders, daemon=True).start()
+threading.Thread(target=send_status, daemon=True).start()
 ThreadingHTTPServer(("127.0.0.1", PORT), Page).serve_forever()

@@ -1,8 +1,10 @@
-//! A product with a single unit. Every shop offers it, one sells it, and the others stop offering it.
+//! A product with a single unit. Every shop offers it, two buyers go for it, and one gets it.
 
 use std::time::Duration;
 
-use serde_json::json;
+use marketplace::ShopKind;
+use serde_json::{Value, json};
+use testkit::checkout::{PairedCheckout, hold};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::nodes::Nodes;
@@ -43,6 +45,9 @@ pub(super) async fn sell(
         return Err(format!("no shop offers {name} after {} s", (PATIENCE + LIMIT).as_secs()));
     }
     if !is_sold() {
+        race(nodes, shops, story, &name).await?;
+    }
+    if !is_sold() {
         shops.sell_one(&name)?;
     }
     let Some(seller) = shops.seller_of(&name) else { return Ok(()) };
@@ -60,6 +65,41 @@ pub(super) async fn sell(
         "{seller} sold it. {seconds:.1} s later none of the others offers it any more."
     ));
     Ok(())
+}
+
+/// Lets two buyers check out in two shops, which ask different regions. The first one pays.
+async fn race(
+    nodes: &Nodes,
+    shops: &DemoShops,
+    story: &mut Story,
+    sku: &str,
+) -> Result<(), String> {
+    let [Some(first), Some(second)] =
+        [ShopKind::WooCommerce, ShopKind::Generic].map(|kind| shops.of_kind(kind))
+    else {
+        return Ok(());
+    };
+    let (winner, loser) = (&first.options().name, &second.options().name);
+    let (near, far) = (nodes.node(0), nodes.node(nodes.count() - 1));
+    let (one, other) =
+        (PairedCheckout::pair(near, winner).await?, PairedCheckout::pair(near, loser).await?);
+    if !offering(shops, sku).contains(loser) {
+        return Ok(());
+    }
+    let Ok(order) = first.check_out(&[(sku, 1)]) else { return Ok(()) };
+    let is_refused = |response: Value| response.get("result").is_some_and(|of| of == "refused");
+    let began = Instant::now();
+    if is_refused(one.ask(near, &hold(first, &order.to_string(), sku)).await?) {
+        return first.cancel(order).map_err(|error| error.to_string());
+    }
+    let apart_ms = began.elapsed().as_millis();
+    if !is_refused(other.ask(far, &hold(second, "second-buyer", sku)).await?) {
+        return Err(format!("two checkouts got the last unit of {sku}"));
+    }
+    story.tell(&format!(
+        "Two buyers check out {apart_ms} ms apart. {winner} holds the unit, and {loser} says \"out of stock\": one oversell prevented."
+    ));
+    first.pay(order).map_err(|error| error.to_string())
 }
 
 /// Reports which shops do not offer the unit yet, and the reasons.

@@ -151,6 +151,11 @@ impl DemoShops {
         self.shops.iter().filter(|shop| !is_erp(shop))
     }
 
+    /// The first shop of a kind.
+    pub(super) fn of_kind(&self, kind: ShopKind) -> Option<&SimulatedShop> {
+        self.shops.iter().find(|shop| shop.options().kind == kind)
+    }
+
     /// The number of shops with customers.
     pub(super) fn count(&self) -> usize {
         self.sellers().count()

@@ -2,7 +2,7 @@
 //!
 //! | module | job |
 //! | --- | --- |
-//! | `node`, [`http`], [`ledger`] | a node's config and process, the HTTP client, the units of each order line |
+//! | `node`, [`http`], [`ledger`], [`checkout`] | a node's config and process, the HTTP client, the units of each order line, a shop's checkout |
 //! | `testing`, [`cluster`], [`certificates`] | nodes and clusters with the defaults of tests |
 //! | [`book`], [`holders`], [`linearizable`], [`told`] | what senders, clients and workers were told, and its check |
 //! | [`orders`], [`senders`], [`payloads`], [`issuer`], [`raw`] | webhooks of every kind of channel, and odd requests |
@@ -24,6 +24,7 @@
 
 pub mod book;
 pub mod certificates;
+pub mod checkout;
 pub mod clock;
 pub mod cluster;
 pub mod damage;

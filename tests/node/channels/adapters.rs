@@ -17,6 +17,7 @@ use testkit::http::Http;
 use testkit::{Cluster, Node, ports, senders, skip, until_true};
 use tokio::net::TcpListener;
 
+use crate::orders::search::run;
 use crate::support::mugs::{channel, connect, receive, store};
 
 const SECRET: &str = "whsec_YSBzZWNyZXQgdGhhdCBib3RoIHNpZGVzIGtub3c=";
@@ -26,6 +27,8 @@ struct Shop {
     port: u16,
     database: PathBuf,
     process: Option<Child>,
+    /// The pairing code; empty for an unprotected checkout.
+    pairing: String,
 }
 
 impl Shop {
@@ -35,6 +38,7 @@ impl Shop {
         let mut command = Command::new("python3");
         command.arg(example).arg(self.port.to_string()).arg(&self.database).arg("MUG");
         command.env("ADAPTER_SECRET", SECRET);
+        command.env("ADAPTER_PAIRING", &self.pairing).env("ADAPTER_CHECKOUT_WAIT_S", "60");
         command.env("ADAPTER_WEBHOOKS", format!("http://127.0.0.1:{node}/webhooks/webshop"));
         command.stdout(Stdio::null()).stderr(Stdio::null());
         self.process = Some(command.spawn().unwrap());
@@ -89,7 +93,12 @@ async fn the_example_connects_a_shop() {
     }
     let dir = tempfile::tempdir().unwrap();
     let [port, nobody, _] = ports();
-    let mut shop = Shop { port, database: dir.path().join("webshop.db"), process: None };
+    let mut shop = Shop {
+        port,
+        database: dir.path().join("webshop.db"),
+        process: None,
+        pairing: String::new(),
+    };
     let other = store(5).await;
     let mut cluster = Cluster::start(1, |node| {
         let adapter = webshop(&format!("http://127.0.0.1:{port}/stockraft"));
@@ -140,6 +149,35 @@ async fn the_example_connects_a_shop() {
     .await;
     node.stop().await;
     other.shutdown().await;
+}
+
+// The example would sell a unit that is gone, keep a refused order, or stop selling without a node.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_example_asks_before_it_sells() {
+    if skip::lacks(&["python3"]) {
+        return;
+    }
+    let (dir, [port, ..]) = (tempfile::tempdir().unwrap(), ports());
+    let adapter = webshop(&format!("http://127.0.0.1:{port}/stockraft"));
+    let mut cluster = Cluster::start(1, |node| node.more.clone_from(&adapter)).await;
+    let node = &mut cluster.nodes[0];
+    let pairing = run(node, &["channel", "checkout", "webshop", "--pair"]).await.unwrap();
+    let mut shop = Shop { port, database: dir.path().join("webshop.db"), process: None, pairing };
+    shop.start(node.ports[0]);
+    receive(node, "first", 3).await;
+    let listing = json!({ "sku": "MUG", "channel": "webshop", "id": "MUG" });
+    assert_eq!(node.post("/v1/listings", &json!({ "listings": [listing] })).await.status, 200);
+    until_true("the shop shows what was received", async || shop.shows(3).await).await;
+    run(node, &["channel", "pause", "webshop"]).await.unwrap();
+    let reservation = json!({ "lines": [{ "sku": "MUG", "quantity": 2 }], "ttl_s": 3600 });
+    node.call("POST", "/v1/reservations", Some(&reservation)).await.unwrap();
+
+    assert_eq!(shop.buy(2).await, json!({ "error": "out of stock" }));
+    assert_eq!(shop.buy(1).await, json!({ "order": 2 }));
+    until_true("the ledger follows", async || committed(node).await == 1).await;
+    assert_eq!(node.get("/v1/channels/webshop").await["held"], 0);
+    node.kill();
+    assert_eq!(shop.buy(2).await, json!({ "order": 3 }));
 }
 
 // A login page is answered with 200. If it were taken for an adapter's answer, the shop would seem never to change.

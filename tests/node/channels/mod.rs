@@ -3,6 +3,7 @@
 mod adapters;
 mod backorders;
 mod catalogue;
+mod checkout;
 pub(crate) mod connect;
 mod dialects;
 mod drifts;

@@ -1,0 +1,78 @@
+//! The side of a shop that asks before it sells. It returns errors, because the demo uses it.
+
+use std::time::Duration;
+
+use base::clock::machine_ms;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use marketplace::SimulatedShop;
+use marketplace::connect::shop_listing;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use crate::http::Answer;
+use crate::senders::mac;
+use crate::{Node, unique};
+
+/// A paired checkout.
+#[derive(Clone)]
+pub struct PairedCheckout {
+    /// The path of its requests.
+    pub path: String,
+    /// The key that signs them.
+    pub key: Vec<u8>,
+    /// Further headers.
+    pub headers: Vec<(&'static str, &'static str)>,
+    /// The age of its signatures.
+    pub age_s: u64,
+}
+
+/// The request for one unit of a SKU.
+pub fn hold(shop: &SimulatedShop, order: &str, sku: &str) -> Value {
+    let items = shop.options().items.iter().filter(|item| item.sku == sku);
+    let lines: Vec<_> =
+        items.map(|item| json!({ "listing": shop_listing(shop, item).0, "quantity": 1 })).collect();
+    json!({ "type": "hold", "at_ms": machine_ms(), "order": order, "lines": lines })
+}
+
+impl PairedCheckout {
+    /// Gets the secret of a channel from a node.
+    pub async fn pair(node: &Node, channel: &str) -> Result<Self, String> {
+        let pairing =
+            node.call("POST", &format!("/v1/channels/{channel}/checkout/pairing"), None).await?;
+        let secret = pairing["secret"].as_str().unwrap_or_default().trim_start_matches("whsec_");
+        let key = STANDARD.decode(secret).map_err(|error| error.to_string())?;
+        Ok(Self { path: format!("/checkout/{channel}"), key, headers: Vec::new(), age_s: 0 })
+    }
+
+    /// Sends a request once.
+    pub async fn send(&self, node: &Node, body: &Value) -> Result<Answer, String> {
+        let (id, seconds) = (unique().to_string(), (machine_ms() / 1_000 - self.age_s).to_string());
+        let code = mac(&self.key, &[format!("{id}.{seconds}.{body}").as_bytes()]);
+        let signature = format!("v1,{}", STANDARD.encode(code));
+        let mut headers = vec![
+            ("webhook-id", &*id),
+            ("webhook-timestamp", &*seconds),
+            ("webhook-signature", &*signature),
+        ];
+        headers.extend_from_slice(&self.headers);
+        node.http
+            .request(node.public(), "POST", &self.path, &headers, body.to_string().into())
+            .await
+    }
+
+    /// Repeats a request while the node has no leader, and returns the response.
+    pub async fn ask(&self, node: &Node, body: &Value) -> Result<Value, String> {
+        let end = Instant::now() + node.patience;
+        loop {
+            match self.send(node, body).await {
+                Ok(answer) if answer.status == 200 => {
+                    return serde_json::from_slice(&answer.body).map_err(|error| error.to_string());
+                }
+                Ok(answer) if answer.status != 503 => return Err(answer.text()),
+                failed if Instant::now() > end => return Err(failed?.text()),
+                _ => sleep(Duration::from_millis(50)).await,
+            }
+        }
+    }
+}

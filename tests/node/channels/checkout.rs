@@ -1,0 +1,216 @@
+//! Promise: shops that ask before a payment sell a last unit exactly once.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use base::clock::{machine_ms, rfc3339};
+use futures::future::join_all;
+use marketplace::connect::{shop_config, shop_target};
+use marketplace::{ShopKind, ShopOptions, SimulatedShop};
+use serde_json::{Value, json};
+use testkit::checkout::{PairedCheckout, hold};
+use testkit::{CHANNEL, Cluster, Node, WRITER, until, until_true};
+
+use crate::orders::search::run;
+use crate::support::seller::{Seller, shop, shows};
+
+const RACES: usize = 40;
+const NAMES: [&str; 2] = ["east", "west"];
+
+fn status(unchecked: u64) -> Value {
+    json!({ "type": "status", "at_ms": machine_ms(), "unchecked": unchecked })
+}
+
+/// Repeats a request, because an election may refuse it.
+async fn post(node: &Node, path: &str, body: Value) {
+    until(path, async || node.call("POST", path, Some(&body)).await.ok()).await;
+}
+
+/// Starts three nodes, and two shops that both show the only unit of each SKU.
+async fn open(skus: &[&str]) -> (Cluster, Vec<SimulatedShop>) {
+    let (mut shops, mut config) = (Vec::new(), String::new());
+    for name in NAMES {
+        let options = ShopOptions { name: name.into(), ..shop(ShopKind::WooCommerce, skus) };
+        let shop = SimulatedShop::start(options).await.unwrap();
+        config.extend([
+            "\n[[channel]]\nrate = { per_second = 100, burst = 100 }\n",
+            &shop_config(&shop, ""),
+        ]);
+        shops.push(shop);
+    }
+    let cluster = Cluster::start(3, |node| node.more.clone_from(&config)).await;
+    let receipt = |sku| json!({ "id": sku, "kind": "receipt", "sku": sku, "quantity": 1 });
+    let movements: Vec<_> = skus.iter().map(receipt).collect();
+    post(&cluster.nodes[0], "/v1/movements", json!({ "movements": movements })).await;
+    for (shop, name) in shops.iter().zip(NAMES) {
+        let targets = cluster.nodes.iter().map(|node| shop_target(shop, &node.webhook_url("")));
+        shop.set_targets(&targets.collect::<Vec<_>>()).unwrap();
+        let items = shop.options().items.iter();
+        let listings: Vec<_> = items
+            .map(|of| json!({ "sku": of.sku, "channel": name, "id": of.listing.to_string() }))
+            .collect();
+        post(&cluster.nodes[0], "/v1/listings", json!({ "listings": listings })).await;
+        shows(shop, &skus.iter().map(|sku| (*sku, 1)).collect::<Vec<_>>()).await;
+    }
+    (cluster, shops)
+}
+
+// Without the request, both shops sell nearly each of these units.
+#[tokio::test(flavor = "multi_thread")]
+async fn each_last_unit_is_sold_once_while_the_leader_is_killed() {
+    let skus: Vec<_> = (0..RACES).map(|n| format!("LAST-{n}")).collect();
+    let (mut cluster, shops) = open(&skus.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    let paired = join_all(
+        NAMES.map(async |name| PairedCheckout::pair(&cluster.nodes[0], name).await.unwrap()),
+    )
+    .await;
+    until_true("the shop knows each region", async || {
+        paired[0].ask(&cluster.nodes[0], &status(0)).await.unwrap()["urls"][2].is_string()
+    })
+    .await;
+    let mut refused = 0;
+    for (race, sku) in skus.iter().enumerate() {
+        // On a busy machine, the second shop may be lowered before its buyer comes.
+        let orders: Vec<_> =
+            (0..2).filter_map(|n| Some((n, shops[n].check_out(&[(sku, 1)]).ok()?))).collect();
+        let requests: Vec<_> = orders
+            .iter()
+            .map(|(n, order)| (*n, hold(&shops[*n], &order.to_string(), sku)))
+            .collect();
+        let ask = async |cluster: &Cluster| {
+            let running: Vec<_> = cluster.nodes.iter().filter(|node| node.runs()).collect();
+            join_all(
+                requests
+                    .iter()
+                    .map(|(n, body)| paired[*n].ask(running[(race + n) % running.len()], body)),
+            )
+            .await
+        };
+        let responses = ask(&cluster).await;
+        if race == RACES / 2 {
+            let leader = cluster.leader().await;
+            cluster.nodes[leader].kill();
+            assert_eq!(ask(&cluster).await, responses, "a retry after a lost response");
+        }
+        // A refused order stays pending, which is the worst that a shop can do.
+        for ((n, order), response) in orders.into_iter().zip(responses) {
+            if response.unwrap()["result"] == "refused" {
+                refused += 1;
+            } else {
+                shops[n].pay(order).unwrap();
+            }
+        }
+        let all = shops.iter().flat_map(SimulatedShop::open_orders);
+        assert_eq!(
+            all.filter(|order| order.is_paid && order.lines[0].0 == *sku).count(),
+            1,
+            "{sku}"
+        );
+    }
+    assert!(refused > 0, "there was no race");
+    cluster.nodes.retain(Node::runs);
+    let node = &cluster.nodes[0];
+    until_true("each order has taken over its hold, and each refusal is counted", async || {
+        let (stock, channels) =
+            (node.list("/v1/stock", 100).await, node.list("/v1/channels", 100).await);
+        let prevented =
+            channels.iter().map(|of| of["checkout"]["oversells_prevented"].as_u64().unwrap());
+        stock.iter().filter(|sku| sku["committed"] == 1).count() == RACES
+            && channels.iter().all(|channel| channel["held"] == 0)
+            && prevented.sum::<u64>() == refused
+    })
+    .await;
+
+    cluster.nodes[1].kill();
+    let alone = paired[0].send(&cluster.nodes[0], &hold(&shops[0], "late", &skus[0])).await;
+    assert_eq!(alone.unwrap().status, 503, "a node without a majority decides nothing");
+}
+
+// A stranger or a staging copy would take goods off sale, and other shops would sell a held unit.
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_paired_shop_holds_units() {
+    let options = [ShopKind::WooCommerce, ShopKind::Generic].map(|kind| shop(kind, &["MUG"]));
+    let seller = Seller::open(options.into(), "").await;
+    seller.book("receipt", &["MUG"], 1).await;
+    shows(&seller.shops[1], &[("MUG", 1)]).await;
+    let (node, request) = (seller.node(), hold(&seller.shops[0], "7", "MUG"));
+    let woo = PairedCheckout::pair(node, "woocommerce").await.unwrap();
+    let own = PairedCheckout::pair(node, "generic").await.unwrap();
+    let staging = vec![("x-wc-webhook-source", "https://staging.shop.example/")];
+    for (sender, expected) in [
+        (PairedCheckout { key: own.key.clone(), ..woo.clone() }, 401),
+        (PairedCheckout { age_s: 600, ..woo.clone() }, 401),
+        (PairedCheckout { headers: staging, ..woo.clone() }, 403),
+        (PairedCheckout { path: "/checkout/nobody".into(), ..woo.clone() }, 404),
+        (PairedCheckout { path: format!("/checkout/{CHANNEL}"), ..woo.clone() }, 404),
+    ] {
+        assert_eq!(sender.send(node, &request).await.unwrap().status, expected);
+    }
+    for (field, value) in [
+        ("type", json!("buy")),
+        ("order", json!("")),
+        ("at_ms", json!(machine_ms() / 1_000)),
+        ("hold_s", json!(0)),
+        ("lines", json!([{ "listing": "1", "quantity": -1 }])),
+    ] {
+        let mut wrong = request.clone();
+        wrong[field] = value;
+        assert_eq!(woo.send(node, &wrong).await.unwrap().status, 400, "{field}");
+    }
+    assert_eq!(node.get("/v1/channels/woocommerce/checkout").await["status"], "off");
+
+    assert_eq!(woo.ask(node, &request).await.unwrap()["result"], "held");
+    shows(&seller.shops[1], &[("MUG", 0)]).await;
+    let refusal = own.ask(node, &hold(&seller.shops[1], "8", "MUG")).await.unwrap();
+    assert_eq!(refusal["lacking"], json!([{ "listing": "MUG", "available": 0 }]));
+    let release = json!({ "type": "release", "at_ms": machine_ms(), "order": "7" });
+    assert_eq!(woo.ask(node, &release).await.unwrap()["result"], "released");
+    shows(&seller.shops[1], &[("MUG", 1)]).await;
+
+    let data = json!({ "order": "9", "lines": [{ "id": "1", "sku": "MUG", "quantity": 1 }] });
+    let event =
+        json!({ "type": "order.created", "timestamp": rfc3339(machine_ms()), "data": data });
+    PairedCheckout { path: "/checkout/generic/events".into(), ..own }
+        .ask(node, &event)
+        .await
+        .unwrap();
+    seller.has("MUG", "committed", 1).await;
+    woo.ask(node, &status(2)).await.unwrap();
+    seller.reports("woocommerce", "checkouts_unchecked").await;
+    assert!(
+        run(node, &["channel", "checkout", "woocommerce"]).await.unwrap().contains("protected")
+    );
+}
+
+fn files(path: &Path) -> BTreeMap<PathBuf, String> {
+    match fs::read_dir(path) {
+        Ok(entries) => entries.flat_map(|entry| files(&entry.unwrap().path())).collect(),
+        Err(_) => [(path.into(), fs::read_to_string(path).unwrap())].into(),
+    }
+}
+
+// A file that the zip lacks would break each shop that installs it.
+#[tokio::test]
+async fn the_plugin_is_whole_and_only_an_admin_pairs_it() {
+    let seller = Seller::start(vec![shop(ShopKind::WooCommerce, &["MUG"])], |_| {}).await;
+    let (node, file) = (seller.node(), seller.node().dir.join("plugin.zip"));
+    let save = async |name| {
+        run(node, &["channel", "checkout", name, "--plugin", file.to_str().unwrap()]).await
+    };
+    save("woocommerce").await.unwrap();
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy/woocommerce");
+    let mut zip = zip::ZipArchive::new(fs::File::open(&file).unwrap()).unwrap();
+    let expected = files(&root.join("stockraft"));
+    for (path, text) in &expected {
+        let name = path.strip_prefix(&root).unwrap().to_str().unwrap();
+        assert_eq!(io::read_to_string(zip.by_name(name).expect(name)).unwrap(), *text);
+    }
+    assert_eq!(zip.len(), expected.len());
+
+    assert!(save(CHANNEL).await.unwrap_err().contains("no plugin"));
+    let refusal = run(node, &["channel", "checkout", CHANNEL, "--pair"]).await.unwrap_err();
+    assert!(refusal.contains("cannot be refused"), "{refusal}");
+    let (path, token) = ("/v1/channels/woocommerce/checkout/pairing", format!("Bearer {WRITER}"));
+    assert_eq!(node.api("POST", path, &[("authorization", &token)], "").await.unwrap().status, 403);
+}
