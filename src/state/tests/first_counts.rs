@@ -118,7 +118,7 @@ fn a_draft_links_itself_when_it_is_published() {
 #[test]
 fn products_that_share_only_their_sku_are_a_question() {
     for (other, questions) in
-        [("name=Mug,units=60", 0), ("name=Cup,units=60", 1), ("name=Mug,units=5", 1)]
+        [("name=Mug,units=60", 0), ("name=Cup,units=60", 1), ("name=Mug,units=5", 1), ("own", 1)]
     {
         let node = play(&format!(
             "SHOPS; deliver a 1 | product 1 v1 1=MUG,name=Mug,units=60 | product 2 v1 2=MUG,{other}"

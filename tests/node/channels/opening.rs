@@ -60,13 +60,14 @@ async fn a_new_product_brings_its_count() {
     connect(node, "a", &shop, "--opening ledger --live").await.unwrap();
     say(node, "channel connect a --opening new").await.unwrap();
     shop.remake("MUG", 10).unwrap();
+    let by_hand = shop.pushes();
     shop.sell_one("MUG", 4).unwrap();
     until_true("it is counted", async || {
         let stock = node.try_get("/v1/stock/MUG").await;
         stock.is_some_and(|stock| stock["on_hand"] == 10 && stock["available"] == 6)
     })
     .await;
-    assert!(shop.pushes().is_empty());
+    assert_eq!(shop.pushes(), by_hand);
     assert!(!node.get("/v1/notices").await.to_string().contains("shortfall"));
 }
 

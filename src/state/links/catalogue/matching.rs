@@ -147,9 +147,14 @@ impl State {
         let places = self.places_of(&(channel.clone(), other.spec.id.as_str().into()));
         let shown = places.iter().filter_map(|place| self.data.listing_at(place)?.least());
         let quantities = own.quantity.zip(shown.reduce(i64::saturating_add).or(other.quantity));
-        let names = own.description.name.as_ref().zip(other.description.name.as_ref());
+        // The first webhook of a copy may lack its name. The link then waits for the next report.
+        let name = own.description.name.as_deref().unwrap_or_default();
         quantities.is_some_and(|(own, other)| own != other)
-            || names.is_some_and(|(own, other)| !own.eq_ignore_ascii_case(other))
+            || other
+                .description
+                .name
+                .as_ref()
+                .is_some_and(|other| !name.eq_ignore_ascii_case(other))
     }
 
     /// Returns true if a listing replaces a deleted one that a person had linked to this SKU.
