@@ -125,13 +125,9 @@ pub fn version(word: &str) -> Millis {
 /// A line of a delivery.
 pub fn fact(text: &str) -> Fact {
     match text.split_whitespace().collect::<Vec<_>>()[..] {
-        ["order", order, v, ref lines @ ..] => {
+        [how @ ("order" | "whole"), order, v, ref lines @ ..] => {
             let lines = lines.iter().map(|word| image_line(word)).collect();
-            image_of(order, version(v), false, lines)
-        }
-        ["whole", order, v, ref lines @ ..] => {
-            let lines = lines.iter().map(|word| image_line(word)).collect();
-            image_of(order, version(v), true, lines)
+            image_of(order, version(v), how == "whole", lines)
         }
         ["untracked" | "placed", order, ref rest @ ..] => with_traits(order, rest),
         ["copy", order, v, of, ref lines @ ..] => copy(order, version(v), of, lines),
