@@ -220,7 +220,13 @@ impl Unexplained {
     /// push may have caused are left. Returns the units that explain nothing.
     pub(crate) fn explain(&mut self, units: i64) -> i64 {
         let sign = units.signum();
-        sign * self.take(units.abs(), |found| found.units.signum() == sign && found.may_be_drift())
+        let is_meant = |found: &Difference| found.units.signum() == sign && found.may_be_drift();
+        // Equal sales in two shops look like an echo. That doubt must not pass to a later edit.
+        let rest = self.take(units.abs(), |found| {
+            is_meant(found)
+                && (found.marks.has_twin || found.marks.doubt == Some(EditDoubt::Repeated))
+        });
+        sign * self.take(rest, is_meant)
     }
 
     /// Explains missing units that a late push may have caused by sold ones. Returns the units that it explained.
