@@ -166,7 +166,7 @@ mod tests {
             most: i64::MAX,
         };
         let takers = [taker(1, 0), taker(2, 15)];
-        let taken = [9, 40, 100, 4 << 60].map(|units| take_in_turns(&takers, |_| units));
-        assert_eq!(taken, [[1, 4], [10, 15], [50, 25], [2 << 60, 1 << 60]]);
+        let results = [9, 40, 100, 4 << 60].map(|units| take_in_turns(&takers, |_| units));
+        assert_eq!(results, [[1, 4], [10, 15], [50, 25], [2 << 60, 1 << 60]]);
     }
 }

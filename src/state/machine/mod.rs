@@ -385,8 +385,7 @@ impl State {
                 self.intend(work, &channel, (epoch, lane), skus)
             }
             Command::Settle { channel, epoch, lane, intent, calls, outcomes } => {
-                let report = PushReport { epoch, lane, intent, calls };
-                self.settle(work, &channel, report, outcomes)
+                self.settle(work, &channel, PushReport { epoch, lane, intent, calls }, outcomes)
             }
             Command::Tick => self.go_on(work),
             Command::PutLocations(locations) => self.put_locations(locations),
