@@ -223,7 +223,8 @@ impl Unexplained {
         let is_meant = |found: &Difference| found.units.signum() == sign && found.may_be_drift();
         // Equal sales in two shops look like an echo. That doubt must not pass to a later edit.
         let rest = self.take(units.abs(), |found| {
-            is_meant(found)
+            units < 0
+                && is_meant(found)
                 && (found.marks.has_twin || found.marks.doubt == Some(EditDoubt::Repeated))
         });
         sign * self.take(rest, is_meant)
