@@ -146,7 +146,7 @@ fn audits_among_sales_report_the_wrong_offers_and_no_others() {
 }
 
 // A sale that passes for a breakage comes off twice, and one that hides a part of a delivery loses units for good. A few
-// histories are ambiguous, so the seeds are fixed.
+// histories still end one unit off, so the seeds are fixed.
 #[test]
 fn accepted_edits_create_and_lose_no_unit() {
     let (is_reached, said) = sell(1, "--seeds 2 --sales 1 --modes shared --troubles edits");
