@@ -46,6 +46,11 @@ impl ListingLeeway {
         }
     }
 
+    /// Returns true if an order of unknown effect may have moved units with this sign. Other leeway only follows from readings.
+    pub(crate) fn is_of_order(&self, units: i64) -> bool {
+        self.0.iter().any(|known| known.read_after > 0 && known.units.signum() == units.signum())
+    }
+
     /// Uses up leeway for a difference. Returns false, and uses none, if there is too little.
     pub(super) fn take(&mut self, mut units: i64) -> bool {
         let sign = units.signum();

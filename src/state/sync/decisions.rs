@@ -75,7 +75,15 @@ impl State {
             parts.map(|(at, units)| (at.clone(), units * drift.units.signum())).collect();
         // The shop was not set back for withheld units, so a new difference is no repetition.
         let may_repeat = self.uses(Feature::Offers) && self.data.withheld(&place.0, sku) == 0;
-        let again = if may_repeat { listing.unexplained.drifting() } else { 0 };
+        // Nor is one from before a lowering was set back: it is another edit, or another part of this one.
+        let is_lowering = self.uses(Feature::Edits)
+            && drift.units < 0
+            && drift.edits.found_at.is_some()
+            && !listing.uncounted;
+        let set_back = if is_lowering { drift.since } else { 0 };
+        let later =
+            listing.unexplained.edits().filter(|found| may_repeat && set_back <= found.since);
+        let again: i64 = later.map(|found| found.units).sum();
         if ![0, drift.units, drift.edits.last_units].contains(&again) {
             let shown = listing.shown.unwrap_or(0);
             return Err(alloc::format!(

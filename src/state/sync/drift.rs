@@ -260,6 +260,11 @@ impl State {
         }
         if self.uses(Feature::LateEvents) {
             if self.change_listing(place, |listing| listing.excuse(units)) == Some(true) {
+                // Where breakages are typed, silence would leave them on sale. A busy listing always has some leeway.
+                let is_typed = self.data.edit_mode(key.channel()) == EditMode::Accept;
+                if is_typed && units < 0 && !listing.leeway.is_of_order(units) {
+                    self.judge_edit(work, place, &listing, edit.doubted(Some(EditDoubt::Orders)));
+                }
                 return;
             }
             // An order may have shrunk after the reading, and its units were taken for a restock that was never made.

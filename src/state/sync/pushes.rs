@@ -164,6 +164,7 @@ impl State {
         let may_hold = known.definition.capabilities().holds_unpaid && known.definition.fetches;
         let doubts_lowering = is_new && may_hold && self.data.is_split(&place.1);
         let takes_edits = self.data.edit_mode(channel) != EditMode::Overwrite;
+        let is_whole = takes_edits && !self.data.takes_split_stock(&place.1);
         let unseen = Cell::new(None);
         let balance = |listing: &mut Listing, read: i64, pushed: Option<i64>| {
             if terms.late_by.is_some() && !terms.is_first {
@@ -179,7 +180,12 @@ impl State {
                 listing.unexplained.doubt_lowering(push.from - push.quantity, stamp.now);
             }
             listing.note_replaced(push, terms, stamp.now);
+            let restocked = listing.open.restocked.min(before.open.restocked);
             listing.confirm(push, stamp);
+            if is_whole {
+                // A restock that is accounted for must not open again. It would hide an edit of its size.
+                listing.open.restocked = listing.open.restocked.min(restocked);
+            }
             balance(listing, push.from, Some(push.quantity - push.from));
             push.stale
         };

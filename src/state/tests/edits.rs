@@ -317,7 +317,7 @@ fn the_same_number_in_two_shops_counts_once() {
 #[test]
 fn a_delivery_that_is_typed_and_received_counts_once() {
     let asked = [(24, Some(EditDoubt::Received))];
-    for (steps, drifts) in [("twr", &asked[..]), ("rwt", &asked), ("tr", &[])] {
+    for steps in ["twr", "rwt", "tr"] {
         let mut shops = Shops::new(Accept);
         for step in steps.chars() {
             let shown = shops.shown()[0];
@@ -329,7 +329,7 @@ fn a_delivery_that_is_typed_and_received_counts_once() {
             shops.sync();
         }
         shops.rest();
-        shops.assert(34, drifts);
+        shops.assert(34, &asked);
     }
     let mut shops = Shops::new(Accept);
     shops.set(0, 34);
@@ -337,6 +337,24 @@ fn a_delivery_that_is_typed_and_received_counts_once() {
     shops.receive(50);
     shops.rest();
     shops.assert(84, &[]);
+}
+
+// The second breakage would pass for a repetition of the first, although the shop was not set back in between.
+#[test]
+fn accepting_a_drift_keeps_an_earlier_edit_that_still_waits() {
+    for mode in [Ask, Overwrite] {
+        let mut shops = Shops::new(mode);
+        for typed in [9, 8] {
+            shops.set(0, typed);
+            shops.sync();
+            shops.node.now += 8 * SECOND_MS;
+        }
+        shops.poll(0);
+        assert_eq!(shops.drifts(), [(-1, None)]);
+        shops.decide(true);
+        shops.decide(true);
+        shops.assert(8, &[]);
+    }
 }
 
 #[test]

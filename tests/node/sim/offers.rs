@@ -145,10 +145,10 @@ fn audits_among_sales_report_the_wrong_offers_and_no_others() {
     assert_reached(1, &format!("--sales 1 --audit-every 100 --troubles {troubles}"));
 }
 
-// A sale that passes for a breakage comes off twice, and one that hides a part of a delivery loses units for good. A few
-// histories still end one unit off, so the seeds are fixed.
+// A sale that passes for a breakage comes off twice, and one that hides a part of a delivery loses units for good. In these
+// two seeds, a sale and a restock each cross a push while an edit waits.
 #[test]
 fn accepted_edits_create_and_lose_no_unit() {
-    let (is_reached, said) = sell(1, "--seeds 2 --sales 1 --modes shared --troubles edits");
+    let (is_reached, said) = sell(10, "--seeds 2 --sales 1 --modes shared --troubles edits");
     assert!(is_reached, "{said}");
 }

@@ -103,6 +103,7 @@ impl State {
             return true;
         }
         let now = self.data.now;
+        let is_accepting = self.data.edit_mode(place.0.channel()) == EditMode::Accept;
         let is_same = |found: &Difference| found.units + found.marks.masked == units;
         let is_listed = self.data.drifts.known.get(place).is_some_and(|drift| drift.units == units);
         let is_used =
@@ -110,8 +111,13 @@ impl State {
         let mut replaced = None;
         let explains = self.change_listing(place, |listing| {
             listing.traces.add(Trace::Received(units), now);
-            let explains =
-                is_listed || listing.uncounted || listing.unexplained.edits().any(is_same);
+            let explains = is_listed || listing.uncounted;
+            let waiting = listing.unexplained.edits_mut().find(|found| is_same(found));
+            if let Some(Difference { marks, .. }) = waiting.filter(|_| !explains) {
+                // It may be another delivery of the same size, so a person is asked.
+                (marks.doubt, marks.is_carried) = (Some(EditDoubt::Received), false);
+                return !is_accepting;
+            }
             let same = listing.traces.accepted_mut(now).find(|edit| edit.units == units);
             if let Some(edit) = same.filter(|_| !explains && !is_used) {
                 replaced =
