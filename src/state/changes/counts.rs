@@ -117,6 +117,9 @@ impl State {
         // An undo must bring the former count back. To keep that for each unchanged row of a feed would take all the room.
         let feed = self.data.feed_of(change);
         let is_repeat = *difference == 0 && feed.is_some() && feed == self.data.feed_of(index);
+        if feed.is_none() {
+            self.end_withholding(work, sku, location, at);
+        }
         if !is_repeat {
             let (sku, location) = (sku.clone(), location.clone());
             done.push(UndoRow::Count { sku, location, difference: *difference, at, former });

@@ -171,7 +171,7 @@ impl State {
     }
 
     /// Removes those listings of a SKU that are leaving and from which nothing can be sold any more.
-    pub(crate) fn remove_leaving_listings(&mut self, sku: &str) {
+    pub(crate) fn remove_leaving_listings(&mut self, work: &mut Work, sku: &str) {
         let leaving = |name: &str| self.data.channels.get(name)?.leaving;
         let of_channels = self.data.channels.values().any(|channel| channel.leaving.is_some());
         if self.dues.leaving == 0 && !of_channels {
@@ -192,6 +192,14 @@ impl State {
             let channel = self.data.channels.get_mut(place.0.channel());
             if let Some(at) = channel.and_then(|of| of.leaving.as_mut()?.progressed.as_mut()) {
                 *at = self.data.now;
+            }
+            // Its drift ends undecided, and the withheld units go on sale.
+            if self.data.withheld(&place.0, sku) > 0 {
+                let listing = self.data.listing_at(&place).unwrap_or_default();
+                let locations = self.data.sources_at(&place, &listing).to_vec();
+                for location in &locations {
+                    self.ask_for_count(work, sku, location);
+                }
             }
             self.keep_link(&place);
             self.drop_listing(&place);

@@ -466,7 +466,7 @@ impl State {
         self.divide_among_kits(work);
         let touched = core::mem::take(&mut work.touched);
         for sku in touched.keys() {
-            self.remove_leaving_listings(sku);
+            self.remove_leaving_listings(work, sku);
             self.keep_uncounted_units(sku);
             self.share_out(work, sku);
         }

@@ -323,6 +323,36 @@ impl State {
         self.note_withheld(work, place, was_withheld);
     }
 
+    /// Ends the drifts that withhold units of a level which a person has counted since. The count lacks them already.
+    pub(crate) fn end_withholding(
+        &mut self,
+        work: &mut Work,
+        sku: &str,
+        location: &str,
+        counted: Millis,
+    ) {
+        if self.data.drifts.known.entries().is_empty() {
+            return;
+        }
+        for place in self.listed_at(sku, location) {
+            let withheld = self.data.withheld(&place.0, sku);
+            let is_older = self
+                .data
+                .drifts
+                .known
+                .get(&place)
+                .is_some_and(|drift| drift.edits.found_at <= Some(counted));
+            let is_whole = self
+                .data
+                .listing_at(&place)
+                .is_some_and(|of| self.data.sources_at(&place, &of).len() == 1);
+            if withheld > 0 && is_older && is_whole {
+                self.data.drifts.forget(&place);
+                self.note_withheld(work, &place, withheld);
+            }
+        }
+    }
+
     /// Follows a change of the withheld units. In `split` they come off the listing's own share, and return to it.
     pub(super) fn note_withheld(&self, work: &mut Work, place: &Place, before: i64) {
         let freed = before - self.data.withheld(&place.0, &place.1);

@@ -15,8 +15,10 @@ use state::command::{Command, Fact, Settled};
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, SECOND_MS};
 use state::listing::EditDoubt;
+use state::sync::checkout::{Cart, CartLine, CheckoutRequest, CheckoutStep, CheckoutVerdict};
 use state::sync::drift::ShopDecision;
 use state::sync::edits::EditMode::{self, Accept, Ask, Overwrite};
+use state::sync::held::UnpaidLine;
 
 use crate::common::{self, Node, START, cases, delivery, image, policy, request, segment};
 
@@ -171,6 +173,20 @@ impl Shops {
 
     fn change(&mut self, step: ChangeStep) {
         self.node.apply(Command::Change { step, token: None });
+    }
+
+    /// The units that a shop's checkout would get.
+    fn grantable(&mut self, shop: usize) -> i64 {
+        let units = UnpaidLine { listing: None, sku: Some(self.sku.clone()), quantity: 999 };
+        let cart = Cart { for_ms: DAY_MS, lines: vec![CartLine { units, is_backorder: false }] };
+        let request = CheckoutRequest {
+            at: self.node.now,
+            step: CheckoutStep::Hold(self.node.index.to_string(), cart),
+        };
+        let (reply, _) =
+            self.node.apply(Command::Checkout { channel: SHOPS[shop].into(), request });
+        let Reply::Checkout(CheckoutVerdict::Refused(lacking)) = reply else { panic!("{reply:?}") };
+        lacking[0].available
     }
 
     fn undo(&mut self) {
@@ -516,6 +532,48 @@ fn withheld_units_return_without_a_decision() {
         shops.rest();
         shops.assert(10, &[]);
     }
+}
+
+// A checkout would sell broken goods, or refuse a delivery that its shop shows.
+#[test]
+fn checkouts_follow_edits_that_are_not_recorded_yet() {
+    let mut shops = Shops::new(Ask);
+    shops.edit(0, 5);
+    assert_eq!(shops.grantable(0), 5);
+    shops.set(0, 0);
+    shops.sync();
+    assert_eq!(shops.grantable(1), 0);
+
+    let mut shops = Shops::new(Accept);
+    shops.set(0, 34);
+    shops.sync();
+    assert_eq!([shops.grantable(0), shops.grantable(1)], [34, 10]);
+    shops.node.apply(Command::RemoveChannel { channel: "b".into(), abandon: false });
+    assert_eq!(shops.grantable(1), 0);
+}
+
+// The units would come off the count a second time.
+#[test]
+fn a_count_ends_the_withholding() {
+    for units in [3, 7, 10] {
+        let mut shops = Shops::new(Ask);
+        shops.edit(0, 5);
+        let mut count = request("recount", MovementKind::Adjustment, &shops.sku, 0);
+        count.count = Some(state::command::StockCount { units, index: u64::MAX });
+        shops.node.apply(common::movements(vec![count]));
+        shops.rest();
+        shops.assert(units, &[]);
+    }
+}
+
+// Broken goods would go on sale in the other shop unnoticed.
+#[test]
+fn a_shop_that_leaves_with_withheld_units_asks_for_a_count() {
+    let mut shops = Shops::new(Ask);
+    shops.edit(0, 0);
+    shops.node.apply(Command::RemoveChannel { channel: "a".into(), abandon: true });
+    let data = shops.node.state.data();
+    assert!(data.needs_count(&data.level(&shops.sku, "main").unwrap()));
 }
 
 // Each edit is set back to 10 before the next. Then one unit is sold.

@@ -71,7 +71,7 @@ impl State {
         let (data, name, sku) = (&self.data, place.0.channel(), place.1.as_str());
         let (channel, listing) = (data.channels.get(name)?, data.listing_at(place)?);
         let sources = channel.sources_of(&listing);
-        let is_managed = !channel.definition.shadow && channel.leaving.is_none() && !listing.leaves;
+        let is_managed = !channel.definition.shadow && !channel.is_left_alone();
         // The first reading decides whether a listing is uncounted. A channel without pushes is never read.
         let is_stocked = |at: &String| data.scarcest(sku, |part| data.on_hand(part, at)) > 0;
         let is_known = listing.shown.is_some()
@@ -80,13 +80,18 @@ impl State {
         if !is_managed || !is_known || listing.uncounted || data.takes_no_stock(sku) {
             return None;
         }
-        if channel.closed.is_some() || data.is_archived(sku) {
+        if channel.closed.is_some()
+            || channel.leaving.is_some()
+            || listing.leaves
+            || data.is_archived(sku)
+        {
             return Some(0);
         }
         let unsold = data.saleable_less(sku, name, sources, |part, at| {
             let all = data.others(part, at, None);
             all.iter().map(|other| self.taken_by(other)).fold(0, i64::saturating_add)
         });
+        let unsold = unsold.saturating_add(listing.carried());
         let limit = data
             .scarcest(sku, |part| data.stock.get(part).map_or(0, |of| of.margins.get().backorder));
         if limit > 0 {
@@ -102,10 +107,11 @@ impl State {
     }
 
     /// The stock that a listing holds, or has sold without an order so far. A protected shop sells only held units, so
-    /// its missing units are among these.
+    /// its missing units are among these, and never among the withheld ones.
     fn taken_by(&self, other: &Other) -> i64 {
         let units = if self.data.protection(other.key.channel()).is_active {
-            other.held.max(other.missing)
+            let withheld = self.data.withheld(&other.key, &other.sku).min(other.held);
+            other.held.max(other.missing.saturating_add(withheld))
         } else {
             other.held.saturating_add(other.missing)
         };
