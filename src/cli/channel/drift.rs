@@ -49,8 +49,12 @@ pub(crate) async fn run(command: DriftCommand) -> Result<(), CommandError> {
             let drifts = ask_all::<DriftDetails>(&target, ApiCall::get(&["v1", "drifts"])).await?;
             show(&target, &drifts, |drifts| {
                 let mut rows = table!(&drifts.items, [id, channel, sku, units, since]);
-                add_column(&mut rows, "location", drifts.items.iter().map(|of| location(of)));
-                if drifts.items.iter().any(|drift| drift.cause.is_some()) {
+                let locations: Vec<String> = drifts.items.iter().map(|of| location(of)).collect();
+                let has_cause = drifts.items.iter().any(|drift| drift.cause.is_some());
+                if has_cause || locations.iter().any(|at| Some(at) != locations.first()) {
+                    add_column(&mut rows, "location", locations.into_iter());
+                }
+                if has_cause {
                     add_column(&mut rows, "cause", drifts.items.iter().map(|of| cell(&of.cause)));
                 }
                 rows

@@ -105,6 +105,7 @@ impl ProductPolls {
                     let mut merged = known.merged(&product, &item);
                     merged.item.quantity = known.item.quantity;
                     merged.item.sells_at_zero.take_if(|_| !state.uses(Feature::Backorders));
+                    merged.item.is_draft.take_if(|_| !state.uses(Feature::FirstCounts));
                     merged != known
                 });
                 product.items.extend(is_news.then_some(item));

@@ -51,7 +51,7 @@ final class Settings {
 			printf(
 				'<p>%s</p><p><label for="stockraft-code">%s</label></p><textarea id="stockraft-code" name="code" class="large-text code" rows="4" autocomplete="off" spellcheck="false" required></textarea>',
 				esc_html( self::unpaired_reason() ),
-				esc_html__( 'Paste the pairing code from the Stockraft console (Channels → this shop → Checkout protection):', 'stockraft' )
+				esc_html__( 'Paste the pairing code from the Stockraft console (Shops → this shop → Checkout protection):', 'stockraft' )
 			);
 			submit_button( __( 'Pair', 'stockraft' ) );
 		}
