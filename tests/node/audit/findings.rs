@@ -90,7 +90,8 @@ async fn listings_beyond_control_are_found() {
         "listing_unlinked woocommerce",
     ]);
     shows(shop, &[("RELISTED", 10)]).await;
-    shop.rename("STRANGER", "RELISTED").unwrap();
+    seller.book("receipt", &["SPARE"], 5).await;
+    shop.rename("STRANGER", "SPARE").unwrap();
     channel(node, "catalogue woocommerce --read").await;
     ends(node, "listing_unlinked").await;
 }

@@ -86,6 +86,12 @@ async fn bugs_in_linking_are_found() {
         stock(seller, &skus).await;
         "2".to_string()
     };
+    // Beside a listing of MUG, the catalogue itself would ask about the shared SKU.
+    let alone = async |seller: &Seller| {
+        seller.book("receipt", &skus[..1], UNITS).await;
+        stock(seller, &skus[1..]).await;
+        "1".to_string()
+    };
     let variation = ShopOptions { parents: [(2, 7)].into(), ..woocommerce(&skus) };
     let mut two_places = full(ShopKind::Shopify, &["MUG"]);
     two_places.add_place("2").unwrap();
@@ -105,9 +111,9 @@ async fn bugs_in_linking_are_found() {
         ),
         assert_found(
             "sku-suffix-is-cut",
-            woocommerce(&skus),
+            woocommerce(&skus[1..]),
             "listing_other_sku woocommerce MUG",
-            &second
+            alone
         ),
         assert_found(
             "locations-are-forgotten",
