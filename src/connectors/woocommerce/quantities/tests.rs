@@ -210,8 +210,12 @@ async fn a_reading_says_why_there_is_none() {
     let fake = Fake::always(200, body).await;
     let client = client(&fake);
     let place = |id: &str| row(id, None, 0, 0).place;
-    let read = client.read(&[place("93"), place("95")]).await.unwrap().value;
-    assert_eq!(read, [Some(0), None]);
+    let only_93 = Fake::always(200, r#"[{"id":93,"manage_stock":true,"stock_quantity":-2}]"#).await;
+    let asked = [place("93"), place("95")];
+    assert_eq!(self::client(&only_93).read(&asked).await.unwrap().value, [Some(0), None]);
+    assert!(
+        matches!(client.read(&asked).await, Err(PushError::Refused(why)) if why.contains("cache"))
+    );
     let unmanaged = client.read(&[place("93"), place("94")]).await;
     assert!(matches!(unmanaged, Err(PushError::Suspect(why)) if why.contains("not managed")));
     // As WPC Product Bundles 8.5 shows a bundle: what is set there is ignored without a word.
