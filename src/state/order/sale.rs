@@ -184,6 +184,9 @@ pub(crate) fn divide(
                 [drawn] => Some(drawn.location.clone()),
                 _ => Some(line.location.clone()),
             };
+            let is_away = |units| spread.is_some_and(|at| !at.wanted(line, units).is_empty());
+            // A return to the location of a shipment would hide both.
+            let unreturned = BookedUnitsByKind { returned: 0, ..own };
             by_sku.entry(sku).or_default().push(SaleLine {
                 location,
                 channel,
@@ -191,7 +194,7 @@ pub(crate) fn divide(
                 is_placed_copy: order.is_copy && is_placed,
                 has_placed_shipment: keeps_shipments
                     && spread.is_some_and(|at| at.has_shipment(line)),
-                is_spread: spread.is_some_and(|at| !at.wanted(line, own).is_empty()),
+                is_spread: is_away(own) || keeps_shipments && is_away(unreturned),
                 own: SaleUnits::of(own),
                 aside: SaleUnits::default(),
                 written_off: line.written_off(order.whole).min(own.fulfilled),

@@ -131,6 +131,23 @@ fn a_copy_ships_from_the_location_that_it_names() {
     }
 }
 
+// The copy's return and shipment cancelled out, so the original kept its shipment from the wrong location.
+#[test]
+fn the_return_of_a_copy_may_overtake_its_shipment() {
+    for sum in ["", "from=main+north"] {
+        let node = story(&format!(
+            "channel store main silent {sum}; places store 2=north; shop: order 1234567890 v1s L=A*1; \
+             store: copy 7 v2s of=1234567890 L=A*1; shop: order 1234567890 v3001 L=A*1+shipped:1; \
+             store: places R=2, refund 7 v5s R L=A*1 returned; store: places S=2, refund 7 v3s S L=A*1 shipped"
+        ));
+        assert_eq!(
+            ["main", "north"].map(|at| node.state.data().available("A", at)),
+            [9, 7],
+            "{sum}"
+        );
+    }
+}
+
 // A count of 0 moved the order to the north, and its earlier shipment came off both locations.
 #[test]
 fn a_shipment_leaves_where_its_order_was_then() {
