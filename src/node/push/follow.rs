@@ -2,9 +2,11 @@
 
 use std::mem::take;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::{BoxFuture, join};
 use state::command::{Outcome, Settled};
+use tokio::time::Instant;
 
 use super::lease::ChannelLease;
 use super::rate_limit::Urgency;
@@ -17,6 +19,8 @@ use connectors::{QuantityRow, RowOutcome};
 
 /// How often rows are sent again within one push.
 const FOLLOWS_MAX: usize = 2;
+/// An older push is not adapted into a raise, because its quantity is out of date. The next intent has the current one.
+const RAISE_AGE_MAX: Duration = Duration::from_secs(10);
 
 impl<A: ClusterView> Pusher<A> {
     /// Like [`set`](Self::set). If a channel that compares finds rows stale, they are read, adapted and sent again at once.
@@ -30,6 +34,7 @@ impl<A: ClusterView> Pusher<A> {
         let tries = rows.iter().map(|(row, revision)| RowTry {
             intended: row,
             revision: *revision,
+            began: Instant::now(),
             sent: row.clone(),
             result: RowOutcome::Untouched,
         });
@@ -83,17 +88,21 @@ impl<A: ClusterView> Pusher<A> {
 struct RowTry<'a> {
     intended: &'a QuantityRow,
     revision: u64,
+    began: Instant,
     sent: QuantityRow,
     result: RowOutcome,
 }
 
 impl RowTry<'_> {
-    /// Adapts the row to its reading, so that it is sent again. `None` without a reading that differs from the last try.
+    /// Adapts the row to its reading, so that it is sent again. `None` for an outdated raise, or without a reading that
+    /// differs from the last try.
     fn follow(&mut self, readings: &[Outcome]) -> Option<()> {
         let reading = readings.iter().find(|of| of.sku == self.sent.place.sku)?;
         let Settled::Observed(shown) = reading.result else { return None };
-        (shown != self.sent.from).then(|| {
-            (self.sent, self.result) = (followed(self.intended, shown), RowOutcome::Untouched);
+        let adapted = followed(self.intended, shown);
+        let is_outdated = adapted.quantity > shown && self.began.elapsed() > RAISE_AGE_MAX;
+        (shown != self.sent.from && !is_outdated).then(|| {
+            (self.sent, self.result) = (adapted, RowOutcome::Untouched);
             if planted::has(Bug::SoldIsPutBack) {
                 self.sent.quantity = self.intended.quantity;
             }
