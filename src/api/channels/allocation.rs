@@ -6,7 +6,7 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use serde::{Deserialize, Serialize};
 use state::allocation::policy::{Buffer, Policy};
-use state::allocation::{Mode, policy_of};
+use state::allocation::{Mode};
 use state::command::RequestedChange;
 use state::limits::WALKED_SKUS_MAX;
 use state::machine::versions::Feature;
@@ -120,7 +120,7 @@ fn warnings(data: &Data) -> Vec<String> {
     let mut too_large = vec![(0_u64, None); data.policies.len()];
     let mut looked_at = 0;
     for (sku, stock) in data.stock.iter() {
-        let Some(n) = data.policies.iter().position(|p| state::allocation::matches(&p.sku, sku))
+        let Some(n) = data.policies.iter().position(|p| data.applies(p, sku))
         else {
             continue;
         };
@@ -147,7 +147,7 @@ fn warnings(data: &Data) -> Vec<String> {
     let mut warnings = Vec::new();
     for (n, _) in taken.iter().enumerate().filter(|(_, taken)| **taken == 0) {
         let matched = |sku: &str| {
-            data.policies.get(n).is_some_and(|policy| state::allocation::matches(&policy.sku, sku))
+            data.policies.get(n).is_some_and(|policy| data.applies(policy, sku))
         };
         let hidden = data.stock.iter().any(|(sku, _)| matched(sku));
         let why = if hidden { "that none before it matches" } else { "that there is" };
@@ -185,7 +185,7 @@ fn warnings(data: &Data) -> Vec<String> {
 /// Returns true if a policy allows pre-orders, and no SKU with stock of its own matches it.
 fn preorders_only_kits(data: &Data, policy: &Policy) -> bool {
     let mut matched =
-        data.stock.iter().filter(|(sku, _)| state::allocation::matches(&policy.sku, sku));
+        data.stock.iter().filter(|(sku, _)| data.applies(policy, sku));
     policy.preorders.entries().next().is_some()
         && matched.all(|(sku, _)| data.kits.components(sku).is_some())
 }
@@ -329,7 +329,7 @@ async fn begin_removal(admin: &AdminApi, channel: &str, abandon: bool) -> Result
 
 /// The policy of a SKU, and its position.
 pub(crate) fn of_sku<'a>(data: &'a Data, sku: &str) -> Option<(usize, &'a Policy)> {
-    let policy = policy_of(&data.policies, sku)?;
+    let policy = data.policy_of(sku)?;
     let at = data.policies.iter().position(|known| std::ptr::eq(known, policy))?;
     Some((at, policy))
 }

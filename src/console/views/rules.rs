@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use askama::Template;
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use state::allocation::matches;
+use state::allocation::policy::matches_sku;
 
 use super::{Route, changes, channels};
 use crate::filters::{self, address};
@@ -156,7 +156,7 @@ struct Rules {
 impl Rules {
     /// The place of the rule that counts for a SKU. For a pattern, that of a rule which would hide it.
     fn place(&self, sku: &str) -> usize {
-        self.policies.iter().position(|rule| matches(&rule.sku, sku)).unwrap_or(self.policies.len())
+        self.policies.iter().position(|rule| matches_sku(&rule.sku, sku)).unwrap_or(self.policies.len())
     }
 
     fn of(&self, sku: &str) -> Rule {

@@ -165,7 +165,7 @@ fn measure(data: &Data, sku: &Id, found: &mut Vec<Measured>) {
     if listings.iter().all(|(_, pace)| still(pace)) {
         return;
     }
-    let policy = policy_of(&data.policies, sku);
+    let policy = data.policy_of(sku);
     let half_life = policy.and_then(|policy| policy.half_life_ms).unwrap_or(HALF_LIFE_DEFAULT_MS);
     let now: Vec<(ListingKey, SalesPace, u64)> = listings
         .into_iter()

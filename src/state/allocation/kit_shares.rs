@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 
 use super::shares::{PendingShares, SharingListing};
 use super::turns::{Taker, take_in_turns};
-use super::{Mode, Policy, policy_of};
+use super::{Mode, Policy};
 use crate::limits::KITS_OF_SKU_MAX;
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
@@ -76,7 +76,7 @@ impl Data {
     /// The listings of a split SKU that want a share, by location.
     fn demands(&self, sku: &str, pending: &PendingShares) -> BTreeMap<&str, Demand> {
         let mut demands = BTreeMap::<&str, Demand>::new();
-        let policy = policy_of(&self.policies, sku).filter(|policy| policy.mode == Mode::Split);
+        let policy = self.policy_of(sku).filter(|policy| policy.mode == Mode::Split);
         let Some(policy) = policy.filter(|_| !self.is_archived(sku)) else { return demands };
         for group in self.sharing(sku, Some(policy)) {
             let weights = group.iter().map(|listing| listing.weight).sum();

@@ -19,7 +19,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-pub use crate::allocation::policy::{Mode, Policy, policy_of};
+pub use crate::allocation::policy::{Mode, Policy};
 use crate::allocation::shares::portion;
 use crate::allocation::sums::{Placements, narrow, spread};
 use crate::channel::Channel;
@@ -337,7 +337,7 @@ impl Data {
     ) -> Option<(Allocation, bool)> {
         let channel = key.channel();
         let known = self.channels.get(channel)?;
-        let policy = policy_of(&self.policies, sku);
+        let policy = self.policy_of(sku);
         let is_split = policy.is_some_and(|policy| policy.mode == Mode::Split);
         let sources = known.sources_of(listing);
         // Missing units of a split SKU come off the share of the listing that sold them, otherwise off what all may
@@ -616,7 +616,7 @@ impl Data {
     /// Returns true if the policy of a SKU is `split`.
     #[must_use]
     pub fn is_split(&self, sku: &str) -> bool {
-        policy_of(&self.policies, sku).is_some_and(|policy| policy.mode == Mode::Split)
+        self.policy_of(sku).is_some_and(|policy| policy.mode == Mode::Split)
     }
 
     /// Returns true if a SKU or one of its components is split, so that a raise may wait for a lowering of its listings.

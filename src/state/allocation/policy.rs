@@ -5,7 +5,9 @@ use alloc::string::String;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Millis;
+use crate::links::names::composed;
+use crate::machine::versions::Feature;
+use crate::{Data, Millis};
 use crate::allocation::matches;
 use crate::limits::{DAY_MS, NAME_LEN_MAX, QUANTITY_MAX};
 
@@ -236,10 +238,28 @@ fn part_of(units: i64, part: Ppm) -> i64 {
     i64::try_from((product + i128::from(WHOLE_PPM) - 1) / i128::from(WHOLE_PPM)).unwrap_or(units)
 }
 
-/// The policy that applies to a SKU.
+/// Returns true if a pattern matches a SKU, however the accents of both are encoded.
 #[must_use]
-pub fn policy_of<'a>(policies: &'a [Policy], sku: &str) -> Option<&'a Policy> {
-    policies.iter().find(|policy| matches(&policy.sku, sku))
+pub fn matches_sku(pattern: &str, sku: &str) -> bool {
+    let is_ascii = || pattern.is_ascii() && sku.is_ascii();
+    matches(pattern, sku) || !is_ascii() && matches(&composed(pattern), &composed(sku))
+}
+
+impl Data {
+    /// Returns true if the pattern of a policy matches a SKU.
+    #[must_use]
+    pub fn applies(&self, policy: &Policy, sku: &str) -> bool {
+        if !self.versions.uses(Feature::Spellings) {
+            return matches(&policy.sku, sku);
+        }
+        matches_sku(&policy.sku, sku)
+    }
+
+    /// The policy that applies to a SKU.
+    #[must_use]
+    pub fn policy_of(&self, sku: &str) -> Option<&Policy> {
+        self.policies.iter().find(|policy| self.applies(policy, sku))
+    }
 }
 
 #[cfg(test)]

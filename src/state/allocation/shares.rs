@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::allocation::policy::{LOW_DEFAULT_PPM, Ppm, WHOLE_PPM, Weights};
 use crate::allocation::sums::{Supplies, fair_parts, fitted, narrow, supplies};
-use crate::allocation::{Exposures, Mode, Policy, policy_of};
+use crate::allocation::{Exposures, Mode, Policy};
 use crate::ledger::MovementKind;
 use crate::listing::{ListingKey, sku_of};
 use crate::machine::data::Data;
@@ -138,7 +138,7 @@ impl Data {
     #[must_use]
     pub fn target(&self, channel: &str, name: &str) -> Option<i64> {
         let (key, sku) = ListingKey::parse(channel, name);
-        let policy = policy_of(&self.policies, sku)?;
+        let policy = self.policy_of(sku)?;
         self.sharing(sku, Some(policy)).into_iter().find_map(|parts| {
             let at = parts.iter().position(|part| part.key == key)?;
             targets_in(&self.supplies_of(sku, &parts), &parts).get(at).copied()
@@ -184,7 +184,7 @@ impl State {
 
     /// Makes the shares of a SKU add up to its free units.
     pub(crate) fn share_out(&mut self, work: &mut Work, sku: &str) {
-        let policy = policy_of(&self.data.policies, sku).filter(|p| p.mode == Mode::Split);
+        let policy = self.data.policy_of(sku).filter(|p| p.mode == Mode::Split);
         // A SKU that is not split has no shares, unless a walk has yet to clear them.
         if policy.is_none() && self.data.walk.is_none() {
             return;

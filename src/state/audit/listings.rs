@@ -8,7 +8,7 @@ use core::ops::RangeInclusive;
 use super::{Defect, Finding, Obstacle, Uncontrolled};
 use crate::allocation::shares::{have_same_locations, targets_in};
 use crate::allocation::sums::fitted;
-use crate::allocation::{Exposures, Mode, RaiseLimit, policy_of};
+use crate::allocation::{Exposures, Mode, RaiseLimit};
 use crate::command::ListingSpec;
 use crate::limits::LISTED_WITHIN_MS;
 use crate::links::catalogue::{CatalogueItem, LinkState, Presence, Tracking};
@@ -71,7 +71,7 @@ impl Data {
             self.saleable_less(sku, channel, sources, |part, at| self.held_at(part, at, exposures));
         let is_split = self.is_split(sku);
         let share = if is_split { listing.allocated.min(free) } else { free }.max(0);
-        let by_policy = policy_of(&self.policies, sku)
+        let by_policy = self.policy_of(sku)
             .map_or(share, |policy| policy.shown_of(channel, share, listing.pace.buffer).1);
         // The channel subtracts its held units itself, so they come on top, as far as they are there.
         let held = listing.held().saturating_add(free.min(0)).max(0);
@@ -90,7 +90,7 @@ impl Data {
         if self.walk.is_some() {
             return None;
         }
-        let split = policy_of(&self.policies, sku).filter(|policy| policy.mode == Mode::Split);
+        let split = self.policy_of(sku).filter(|policy| policy.mode == Mode::Split);
         self.sharing(sku, split).into_iter().find_map(|parts| {
             let supplies = self.supplies_of(sku, &parts);
             let shares: Vec<i64> = parts.iter().map(|part| part.allocated).collect();

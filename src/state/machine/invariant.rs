@@ -236,7 +236,7 @@ fn adds_up<'a>(
 /// listings are through.
 pub fn exposure_is_covered(data: &Data, sku: &str) -> Result<(), String> {
     let split = |sku: &str| {
-        allocation::policy_of(&data.policies, sku).is_some_and(|policy| policy.mode == Mode::Split)
+        data.policy_of(sku).is_some_and(|policy| policy.mode == Mode::Split)
     };
     let Some(stock) = data.stock.get(sku).filter(|stock| split(sku) && !stock.status.is_stockless)
     else {

@@ -170,6 +170,10 @@ impl Versions {
         self.in_use
     }
 
+    pub(crate) const fn uses(&self, feature: Feature) -> bool {
+        self.in_use >= feature.since()
+    }
+
     /// The latest version that a node has reported. Every running node knows the one in use.
     #[must_use]
     pub fn of(&self, node: NodeId) -> u32 {
@@ -187,7 +191,7 @@ impl State {
     /// Returns true if the cluster has switched to a rule.
     #[must_use]
     pub const fn uses(&self, feature: Feature) -> bool {
-        self.data.versions.in_use >= feature.since()
+        self.data.versions.uses(feature)
     }
 
     /// Notes the latest version that a node knows. It can fall when a node returns to an older release.
@@ -216,7 +220,11 @@ impl State {
             self.find_spellings(work);
             self.find_encoded_skus();
         }
-        if !divides && self.uses(Feature::KitShares) && !self.data.kits.recipes().is_empty() {
+        // Kits get other shares, and patterns may match further SKUs.
+        let has_accents = !self.data.names.skus.0.is_empty() && !self.data.policies.is_empty();
+        if !divides && self.uses(Feature::KitShares) && !self.data.kits.recipes().is_empty()
+            || !respells && has_accents
+        {
             self.walk(work);
         }
         if !audits && self.uses(Feature::Audits) {

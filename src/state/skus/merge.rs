@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::sides::{MergeSide, merged_counts};
 use super::{FormerSku, SkuTexts, TextSource};
-use crate::allocation::{Mode, policy_of};
+use crate::allocation::{Mode};
 use crate::ledger::{Level, Movement, MovementKind};
 use crate::limits::{LISTINGS_ON_CHANNEL_MAX, NAME_LEN_MAX, RENAMES_MAX};
 use crate::links::names::trimmed;
@@ -367,7 +367,7 @@ impl State {
             (self.data.policies, self.data.policies_version) = (policies, work.stamp.index);
         }
         // The new name may match another pattern, and only a split SKU has shares.
-        if policy_of(&self.data.policies, into).is_none_or(|policy| policy.mode != Mode::Split) {
+        if self.data.policy_of(into).is_none_or(|policy| policy.mode != Mode::Split) {
             for key in self.stock_mut(into).listings.keys().collect::<Vec<_>>() {
                 self.change_listing(&(key, into.clone()), |listing| listing.allocated = 0);
             }

@@ -8,7 +8,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::Id;
-use crate::allocation::policy::{Each, Preorders, WHOLE_PPM, policy_of};
+use crate::allocation::policy::{Each, Preorders, WHOLE_PPM};
 use crate::allocation::sums::narrow;
 use crate::ledger::{Level, MovementKind};
 use crate::machine::data::Data;
@@ -20,7 +20,7 @@ impl Data {
     /// The pre-orders of a stocked SKU; `None` if its policy allows none. A kit follows its components.
     #[must_use]
     pub fn preorders(&self, part: &str) -> Option<&Each<Preorders>> {
-        let rules = &policy_of(&self.policies, part)?.preorders;
+        let rules = &self.policy_of(part)?.preorders;
         rules.entries().next().map(|_| rules)
     }
 

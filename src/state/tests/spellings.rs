@@ -69,3 +69,29 @@ fn two_spellings_of_an_older_release_stay_apart_and_are_reported() {
         data.notices.entries().iter().map(|(_, notice)| crate::common::told::noticed(notice));
     assert!(notices.any(|notice| notice.contains("is a twin of")));
 }
+
+// The safety stock of a whole range would be on sale, because its files and its policy were typed on different systems.
+#[test]
+fn a_pattern_matches_each_spelling() {
+    for (form, pattern) in [(0, "E\u{301}T*"), (1, "\u{c9}T*"), (1, "?T?"), (1, "E*"), (2, "*T\u{c9}")] {
+        for is_upgraded in [false, true] {
+            let mut node = Node { now: START, ..Node::default() };
+            if is_upgraded {
+                node.state = State::default();
+                node.apply(Command::UseVersion(2));
+            }
+            let definition = definition(LOCATIONS[form]);
+            node.apply(Command::PutChannel { name: "shop".into(), definition });
+            node.apply(movements(vec![receipt(form)]));
+            node.apply(map(SKUS[form], &["shop"]));
+            node.apply(put_policies(vec![Policy {
+                sku: pattern.into(),
+                ..policy(Mode::Split, &[], &[("shop", 1)])
+            }]));
+            node.apply(Command::UseVersion(versions::KNOWN));
+            node.check().unwrap();
+            let allocation = node.state.data().allocation("shop", SKUS[form]).unwrap();
+            assert_eq!(allocation.available_to_sell, 4, "{pattern}");
+        }
+    }
+}

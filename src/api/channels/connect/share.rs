@@ -6,7 +6,7 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use model::changes::{DryRun, Imported};
 use state::Data;
-use state::allocation::policy::{Mode, Policy, Weights, policy_of};
+use state::allocation::policy::{Mode, Policy, Weights};
 
 use crate::http::extract::{Json, Path, Query};
 use crate::{AdminApi, Problem, imports};
@@ -20,7 +20,7 @@ pub(crate) fn without_share(data: &Data, name: &str) -> BTreeSet<String> {
     let sells = data.channels.get(name).is_some_and(|of| !of.definition.shows_on_hand());
     let listed =
         data.stock.iter().filter(|(sku, _)| sells && data.listed_on(name, sku).count() > 0);
-    let policies = listed.filter_map(|(sku, _)| policy_of(&data.policies, sku));
+    let policies = listed.filter_map(|(sku, _)| data.policy_of(sku));
     policies.filter(lacks).map(|policy| policy.sku.clone()).collect()
 }
 

@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::{Cart, CartLine, LackingListing};
-use crate::allocation::{Other, policy_of};
+use crate::allocation::{Other};
 use crate::limits::{LACKING_LISTINGS_MAX, ORDER_LINES_MAX, QUANTITY_MAX};
 use crate::listing::Place;
 use crate::machine::{State, Work};
@@ -102,7 +102,7 @@ impl State {
         }
         let share = listing.allocated + freed - (listing.missing() - listing.unpaid).max(0);
         let units = if data.is_split(sku) { share.min(unsold) } else { unsold }.max(0);
-        let policy = policy_of(&data.policies, sku);
+        let policy = data.policy_of(sku);
         Some(policy.map_or(units, |policy| policy.shown_of(name, units, listing.pace.buffer).1))
     }
 

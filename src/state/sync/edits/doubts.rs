@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 use super::EditMode;
 use crate::Millis;
-use crate::allocation::policy_of;
 use crate::channel::Channel;
 use crate::limits::{
     ECHO_WITHIN_MS, EDIT_FACTOR_MAX, EDIT_UNITS_MAX, EQUAL_RAISES_MAX, FALLS_TOGETHER_MIN,
@@ -65,7 +64,7 @@ impl Data {
     ) -> bool {
         let before = self.saleable(sku, key.channel(), known.sources_of(listing)).max(0);
         let after = before.saturating_add(units).max(0);
-        let follows = policy_of(&self.policies, sku).is_none_or(|policy| {
+        let follows = self.policy_of(sku).is_none_or(|policy| {
             let shown = |units| policy.shown_of(key.channel(), units, listing.pace.buffer).1;
             shown(after) - shown(before) == after - before
         });
