@@ -82,7 +82,9 @@ fn of_two_first_counts_the_lower_holds() {
 fn a_doubtful_quantity_is_no_count() {
     let copied = "receipt CUP 10; deliver a 1 | product 1 v1 1=CUP | product 2 v1 2=CUP; sync CUP; \
         deliver a 2 | product 2 v2 2=MUG; sync a MUG 10";
-    for story in [copied, "map MUG a; sync a MUG 40063813"] {
+    let renamed = "deliver a 1 | product 2 v1 2=CUP-2,draft,units=10; \
+        deliver a 2 | product 2 v2 2=MUG,units=10; sync a MUG 10";
+    for story in [copied, renamed, "map MUG a; sync a MUG 40063813"] {
         let node = play(&format!("SHOPS; {story}; LISTED"));
         assert_eq!((available(&node), node.state.listings_to_count("a")), (0, 1), "{story}");
         let node = play(&format!("SHOPS; {story}; LISTED; push a MUG; sync a MUG 25; LISTED"));
@@ -112,6 +114,20 @@ fn a_draft_links_itself_when_it_is_published() {
     assert_eq!(play(draft).state.catalogue_counts("a").unlinked, 0);
     let node = play(&format!("{draft}; deliver a 2 | product 2 v2 2=MUG; sync a MUG 25; LISTED"));
     assert_eq!((available(&node), node.state.data().stock.len()), (25, 1));
+}
+
+// A duplicate that keeps its provisional SKU would sell the units of its original. Any other draft has its own count.
+#[test]
+fn only_a_duplicate_lacks_a_count() {
+    for (draft, published, available) in [(10, 10, 0), (10, 25, 25), (7, 7, 7), (7, 10, 10)] {
+        let node = play(&format!(
+            "SHOPS; deliver a 1 | product 1 v1 1=CUP; sync a CUP 10; LISTED; \
+             deliver a 2 | product 2 v1 2=CUP-1,draft,units={draft}; \
+             deliver a 3 | product 2 v2 2=CUP-1,units={published}; sync a CUP-1 {published}; LISTED"
+        ));
+        assert_eq!(node.state.data().available("CUP-1", "main"), available);
+        assert_eq!(node.state.listings_to_count("a"), u64::from(available == 0));
+    }
 }
 
 // Two products with 60 and 5 units became one SKU without a word.

@@ -41,6 +41,9 @@ pub struct CatalogueEntry {
     /// True if an undo has ended its link, and nobody has decided on it since.
     #[serde(with = "formats::since_4")]
     pub is_undone: bool,
+    /// The quantity that an unlinked draft has from the product that it duplicates.
+    #[serde(with = "formats::since_4")]
+    pub(super) copied_quantity: Option<i64>,
 }
 
 /// How the ids of a listing are linked.

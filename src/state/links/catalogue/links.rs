@@ -7,10 +7,9 @@ use super::entry::Tie;
 use super::{CatalogueEntry, EntrySet, Hindrance, LinkState, Presence, Tracking};
 use crate::command::ListingSpec;
 use crate::links::names::{Listed, NameSource};
-use crate::listing::{Listing, Place};
+use crate::listing::Place;
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
-use crate::sync::first_counts::CountNote;
 use crate::{Data, Id, Packed};
 
 /// Why an entry is looked at.
@@ -147,6 +146,7 @@ impl State {
                 .map_or_else(LinkState::Open, |()| LinkState::Linked)
         };
         self.note_inherited(key, inherited);
+        self.note_copied(key, &mut entry);
         entry.tie = match self.data.names.firm(&key.0, &key.1) {
             None => Tie::None,
             Some(name) if name.source == NameSource::Set || entry.text() == Some(&name.sku) => {
@@ -244,26 +244,6 @@ impl State {
             self.set_stockless_by_channel(work, sku, true);
         } else if entry.item.tracking == Some(Tracking::Own) && self.data.is_stockless(sku) {
             self.set_stockless_by_channel(work, sku, false);
-        }
-    }
-
-    /// The listings of an id that show the ledger's quantity, before the id may get another SKU.
-    pub(crate) fn synced_listings(&self, key: &Listed) -> Vec<(Id, Listing)> {
-        let places = self.data.connections.gives_counts(&key.0).then(|| self.places_of(key));
-        let listing = |place: Place| Some((place.1.clone(), self.data.listing_at(&place)?));
-        places.into_iter().flatten().filter_map(listing).filter(|(_, of)| !of.uncounted).collect()
-    }
-
-    /// Notes the quantities that those listings have brought along to another SKU.
-    pub(crate) fn note_inherited(&mut self, key: &Listed, former: Vec<(Id, Listing)>) {
-        for (sku, former) in former {
-            for place in self.places_of(key).iter().filter(|place| place.1 != sku) {
-                self.change_listing(place, |listing| {
-                    if listing.spec == former.spec {
-                        listing.count_note = former.expected().map(CountNote::Inherited);
-                    }
-                });
-            }
         }
     }
 

@@ -132,6 +132,13 @@ impl State {
         Ok(former.or_else(|| is_named.then(|| own.into())))
     }
 
+    /// The quantity of a listing. That in its entry may be a day old, so it counts only while the listing is not linked.
+    pub(super) fn current_quantity(&self, channel: &str, entry: &CatalogueEntry) -> Option<i64> {
+        let places = self.places_of(&(channel.into(), entry.item.spec.id.as_str().into()));
+        let shown = places.iter().filter_map(|place| self.data.listing_at(place)?.least());
+        shown.reduce(i64::saturating_add).or(entry.item.quantity)
+    }
+
     /// Returns true if another listing with the same text has another name or quantity, and so may be other goods.
     fn differs(
         &self,
@@ -143,10 +150,7 @@ impl State {
             return false;
         }
         let (own, other) = (&entry.item, &twin.item);
-        // The quantity in the entry of a linked listing may be a day old.
-        let places = self.places_of(&(channel.clone(), other.spec.id.as_str().into()));
-        let shown = places.iter().filter_map(|place| self.data.listing_at(place)?.least());
-        let quantities = own.quantity.zip(shown.reduce(i64::saturating_add).or(other.quantity));
+        let quantities = own.quantity.zip(self.current_quantity(channel, twin));
         // The first webhook of a copy may lack its name. The link then waits for the next report.
         let name = own.description.name.as_deref().unwrap_or_default();
         quantities.is_some_and(|(own, other)| own != other)

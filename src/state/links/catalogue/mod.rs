@@ -15,12 +15,14 @@
 //! | `matching` | finds the SKU of a listing |
 //! | `links` | brings names and listings into line with an entry |
 //! | `doubts` | judges links that a text or a barcode contradicts |
+//! | `duplicates` | tells the quantity of a duplicated product from a count |
 //! | `lines` | lets order lines wait for a listing that must be fetched |
 //! | `backorders` | listings that keep selling at 0, and the units that they have sold so |
 //! | `sweep` | looks at all entries of a channel again; keeps the links of a removed channel |
 
 mod backorders;
 mod doubts;
+mod duplicates;
 mod entry;
 mod index;
 mod intake;
