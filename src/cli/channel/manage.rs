@@ -234,6 +234,8 @@ async fn open_orders(target: &NodeAddress, channel: &str) -> Result<Option<Strin
         let (number, skus) = (of.number.as_ref().unwrap_or(&of.order), of.skus.join(", "));
         line(&format!("- {number}: {} of {skus}{}", of.open, copy.unwrap_or_default()))
     }));
+    let unnamed = orders.len().saturating_sub(ORDERS_NAMED_MAX);
+    lines.extend((unnamed > 0).then(|| format!("- and {unnamed} more")));
     Ok((!orders.is_empty()).then(|| lines.join("\n")))
 }
 
@@ -243,13 +245,13 @@ fn complete(
     channel: &ChannelDetails,
     orders: Option<&str>,
 ) -> Result<(), CommandError> {
+    orders.into_iter().for_each(say_error);
     let can_lower =
         channel.definition.pushes && !channel.definition.shadow && channel.erp.is_none();
     let question = "Leave its quantities, or set them to 0?";
     removal.abandon = removal.abandon
         || !can_lower
         || choice(question, &["leave", "zero"], Some("leave"))? == "leave";
-    orders.into_iter().for_each(say_error);
     if orders.is_some() && removal.open_orders.is_none() {
         let words = ["keep", "shipped", "cancelled"];
         let answer = choice("Keep these orders open, or close them?", &words, Some("keep"))?;

@@ -63,10 +63,14 @@ pub(crate) fn choice(
     );
     loop {
         let given = answer(&question, false)?.to_lowercase();
-        if let Some(word) =
-            words.iter().copied().find(|word| *word == given).or(usual.filter(|_| given.is_empty()))
-        {
-            return Ok(word.into());
+        let meant = match given.as_str() {
+            "" => usual.unwrap_or_default(),
+            "y" => "yes",
+            "n" => "no",
+            word => word,
+        };
+        if words.contains(&meant) {
+            return Ok(meant.into());
         }
         say_error("type one of the words in brackets");
     }
@@ -76,7 +80,8 @@ pub(super) fn opening() -> Result<String, CommandError> {
     say_error(
         "\nshop: take the shop's quantities as the count\nledger: keep the ledger's; SKUs that it never counted stay as \
          the shop has them, and are not kept in step\nnew: keep the ledger's, and take the shop's for SKUs that it never counted\n\
-         With shop and new, products that you create there later bring their own count.",
+         With shop and new, products that you create there later bring their own count.\n\
+         Your answer changes the ledger at once, and this shop's open orders count from then on. Shops that are live follow the ledger.",
     );
     choice("Opening count", &["shop", "ledger", "new"], Some("new"))
 }
