@@ -155,6 +155,18 @@ fn a_persons_link_survives_recreation() {
     assert!(shown.contains("3 CUP: Linked, MUG (Set), pushed"), "{shown}");
 }
 
+// A person was asked to link the recreated listing of a product that they had archived.
+#[test]
+fn an_archived_product_stays_linked_unless_it_returns_with_stock() {
+    for (units, questions) in [(0, 0), (4, 1)] {
+        let node = play(&format!(
+            "SHOPS; receipt MUG 3; deliver a 1 | product 1 v1 1=MUG; sku MUG archived=yes; \
+             deliver a 2 | deleted 1 | product 2 v2 2=MUG,units={units}"
+        ));
+        assert_eq!(node.state.catalogue_counts("a").unlinked, questions);
+    }
+}
+
 // The sales of an untracked product were lost. Those of a service must not make up a shortfall.
 #[test]
 fn untracked_lines_count_for_skus_with_stock() {

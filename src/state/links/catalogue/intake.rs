@@ -105,7 +105,8 @@ impl State {
                 if known.item.sells_at_zero.is_some() && entry.item.sells_at_zero.is_none() {
                     entry.sold_at_zero_until = work.stamp.now;
                 }
-                entry.copied_quantity = entry.copied_quantity.or(self.copied_quantity(&key, &known, &entry));
+                entry.copied_quantity =
+                    entry.copied_quantity.or(self.copied_quantity(&key, &known, &entry));
                 self.put_entry(&key, Some(&entry));
                 self.follow_ids(work, &key, &known.item.spec, &entry.item.spec);
                 changed.push((key, known));

@@ -123,9 +123,13 @@ impl State {
             }
         }
         let mut former = deleted.into_iter().filter_map(sku_of);
-        let former = former
-            .next()
-            .filter(|first| former.all(|other| other == *first) && data.is_on_sale(first));
+        // With stock, the successor of an archived product may be other goods.
+        let is_empty = entry.item.quantity.is_some_and(|units| units <= 0);
+        let stays_archived =
+            |sku: &str| is_empty && data.is_archived(sku) && self.uses(Feature::Shipments);
+        let former = former.next().filter(|first| {
+            former.all(|other| other == *first) && (data.is_on_sale(first) || stays_archived(first))
+        });
         // A SKU that the orders of a download have made up becomes one without stock.
         let is_untracked = entry.item.tracking == Some(Tracking::Untracked);
         let is_named = data.is_established(own) || is_untracked && data.is_on_sale(own);
