@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use serde::{Deserialize, Serialize};
+use state::allocation::Mode;
 use state::allocation::policy::{Buffer, Policy};
-use state::allocation::{Mode};
 use state::command::RequestedChange;
 use state::limits::WALKED_SKUS_MAX;
 use state::machine::versions::Feature;
@@ -120,8 +120,7 @@ fn warnings(data: &Data) -> Vec<String> {
     let mut too_large = vec![(0_u64, None); data.policies.len()];
     let mut looked_at = 0;
     for (sku, stock) in data.stock.iter() {
-        let Some(n) = data.policies.iter().position(|p| data.applies(p, sku))
-        else {
+        let Some(n) = data.policies.iter().position(|p| data.applies(p, sku)) else {
             continue;
         };
         if let Some(taken) = taken.get_mut(n) {
@@ -146,9 +145,8 @@ fn warnings(data: &Data) -> Vec<String> {
     }
     let mut warnings = Vec::new();
     for (n, _) in taken.iter().enumerate().filter(|(_, taken)| **taken == 0) {
-        let matched = |sku: &str| {
-            data.policies.get(n).is_some_and(|policy| data.applies(policy, sku))
-        };
+        let matched =
+            |sku: &str| data.policies.get(n).is_some_and(|policy| data.applies(policy, sku));
         let hidden = data.stock.iter().any(|(sku, _)| matched(sku));
         let why = if hidden { "that none before it matches" } else { "that there is" };
         warnings.push(format!("{}: it matches no SKU {why}", name(n)));
@@ -184,8 +182,7 @@ fn warnings(data: &Data) -> Vec<String> {
 
 /// Returns true if a policy allows pre-orders, and no SKU with stock of its own matches it.
 fn preorders_only_kits(data: &Data, policy: &Policy) -> bool {
-    let mut matched =
-        data.stock.iter().filter(|(sku, _)| data.applies(policy, sku));
+    let mut matched = data.stock.iter().filter(|(sku, _)| data.applies(policy, sku));
     policy.preorders.entries().next().is_some()
         && matched.all(|(sku, _)| data.kits.components(sku).is_some())
 }

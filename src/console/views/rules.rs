@@ -156,7 +156,10 @@ struct Rules {
 impl Rules {
     /// The place of the rule that counts for a SKU. For a pattern, that of a rule which would hide it.
     fn place(&self, sku: &str) -> usize {
-        self.policies.iter().position(|rule| matches_sku(&rule.sku, sku)).unwrap_or(self.policies.len())
+        self.policies
+            .iter()
+            .position(|rule| matches_sku(&rule.sku, sku))
+            .unwrap_or(self.policies.len())
     }
 
     fn of(&self, sku: &str) -> Rule {

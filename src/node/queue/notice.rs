@@ -124,7 +124,9 @@ impl OperatorNotice {
             NoticeEvent::Recount { location } => Self {
                 event: "recount",
                 location: Some(location.clone()),
-                detail: Some("a count may or may not include a late movement: count again".into()),
+                detail: Some(
+                    "a late or conflicting event could not be recorded exactly: count it".into(),
+                ),
                 ..empty
             },
             NoticeEvent::Twin(other) => {

@@ -5,11 +5,11 @@ use alloc::string::String;
 
 use serde::{Deserialize, Serialize};
 
+use crate::allocation::matches;
+use crate::limits::{DAY_MS, NAME_LEN_MAX, QUANTITY_MAX};
 use crate::links::names::composed;
 use crate::machine::versions::Feature;
 use crate::{Data, Millis};
-use crate::allocation::matches;
-use crate::limits::{DAY_MS, NAME_LEN_MAX, QUANTITY_MAX};
 
 /// Parts per million.
 pub type Ppm = u32;

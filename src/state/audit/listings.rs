@@ -71,7 +71,8 @@ impl Data {
             self.saleable_less(sku, channel, sources, |part, at| self.held_at(part, at, exposures));
         let is_split = self.is_split(sku);
         let share = if is_split { listing.allocated.min(free) } else { free }.max(0);
-        let by_policy = self.policy_of(sku)
+        let by_policy = self
+            .policy_of(sku)
             .map_or(share, |policy| policy.shown_of(channel, share, listing.pace.buffer).1);
         // The channel subtracts its held units itself, so they come on top, as far as they are there.
         let held = listing.held().saturating_add(free.min(0)).max(0);

@@ -3,6 +3,9 @@
 use super::{ChangeHeader, ChangeKind};
 use crate::machine::{State, Work};
 
+/// The most edits that the summary of a change names.
+const NAMED_EDITS_MAX: u64 = 5;
+
 impl State {
     /// Keeps the movements of an edit, from the number `first` on, in the change of this command.
     pub(crate) fn keep_edit(&mut self, work: &mut Work, channel: &str, first: usize) {
@@ -15,16 +18,19 @@ impl State {
             let kind = ChangeKind::Movements;
             self.begin_new(
                 work,
-                ChangeHeader { kind, name: name.clone(), summary, ..ChangeHeader::default() },
+                ChangeHeader { kind, name: name.clone(), ..ChangeHeader::default() },
             );
         }
         self.add_to_change(work, id, first);
         let Some(change) = self.data.changes.get_mut(id) else { return };
         change.through += 1;
         change.header.rows = change.through;
-        if change.through > 1 {
-            change.header.summary = alloc::format!("{} quantities", change.through);
-        }
+        let known = &change.header.summary;
+        change.header.summary = match change.through {
+            1 => summary,
+            2..=NAMED_EDITS_MAX => alloc::format!("{known}, {summary}"),
+            more => alloc::format!("{more} quantities"),
+        };
         if change.header.name != name {
             change.header.name = "Edited in several shops".into();
         }

@@ -13,6 +13,8 @@ pub struct Capabilities {
     pub lists_when_paid: bool,
     /// It holds units for unpaid orders, which no reading shows.
     pub holds_unpaid: bool,
+    /// It compares and sets a quantity in one step.
+    pub sets_atomically: bool,
     /// A quantity below 0 is read as 0.
     pub reads_debt_as_zero: bool,
     /// It puts the units of a shipped order back on sale, until the next push.
@@ -33,6 +35,7 @@ impl Capabilities {
             // Odoo has one database too. But another channel may report its shipments minutes later, and its quantity
             // must not be set back meanwhile.
             "odoo" => Self { shows_on_hand: true, ..none },
+            "shopify" => Self { sets_atomically: true, ..none },
             "walmart" => Self { resells_shipped: true, ..none },
             "woocommerce" => Self {
                 lists_at_once: true,

@@ -3,6 +3,7 @@
 use alloc::collections::BTreeSet;
 
 use super::Cause;
+use crate::Millis;
 use crate::ledger::MovementKind;
 use crate::order::{CloseAs, OrderLine};
 use crate::stock::booking::Booking;
@@ -20,6 +21,8 @@ pub(super) struct OrderContext<'a> {
     pub(super) placed: &'a BTreeSet<&'a str>,
     /// True if an ERP has one of the orders of the sale.
     pub(super) is_sale_in_erp: bool,
+    /// When the order was placed, if that is known.
+    pub(super) ordered_at: Option<Millis>,
     /// True for a line at a [sum](crate::allocation::sums). Its facts are merged by site first, and the ledger follows.
     pub(super) is_by_site: bool,
 }
@@ -27,7 +30,14 @@ pub(super) struct OrderContext<'a> {
 impl<'a> OrderContext<'a> {
     pub(super) const fn new(cause: Cause<'a>) -> Self {
         let placed = const { &BTreeSet::new() };
-        Self { cause, closing: None, placed, is_sale_in_erp: false, is_by_site: false }
+        Self {
+            cause,
+            closing: None,
+            placed,
+            is_sale_in_erp: false,
+            ordered_at: None,
+            is_by_site: false,
+        }
     }
 
     /// The reason for a movement of an order line, if it is an unusual one.
@@ -58,6 +68,7 @@ impl<'a> OrderContext<'a> {
             reference: Some([order, "/", id].concat()),
             reason: None,
             occurred: None,
+            ordered_at: self.ordered_at,
             since: self.cause.received,
             site: None,
             is_sale_in_erp: self.is_sale_in_erp,

@@ -80,6 +80,7 @@ impl State {
         let version = version.max(1);
         let (is_before, is_new) = (known.is_before(version), known.version() == 0);
         let is_newest = version >= known.version();
+        let is_pending = work.is_unpaid || traits.is_some_and(|traits| traits.is_pending);
         for image in lines {
             let (context, id) = (OrderContext::new(cause), (order, &*image.id));
             self.follow_product(work, context, (&place, &mut known), version, image);
@@ -88,7 +89,7 @@ impl State {
             let Some(line) = known.lines.get_mut(&*image.id) else { continue };
             let unbooked = line.unbooked(version, known.whole, image.quantity);
             line.merge(version, image);
-            if unbooked > 0 && !is_before && !work.is_unpaid {
+            if unbooked > 0 && !is_before && !is_pending {
                 // The channel took these units off sale, and may have put them back.
                 for units in [-unbooked, unbooked] {
                     let booking = context.booking(id, line, MovementKind::Adjustment, units);

@@ -119,6 +119,8 @@ impl State {
         happened: Option<Millis>,
     ) -> Result<(), NotApplied> {
         let whole = order.whole;
+        let context =
+            OrderContext { ordered_at: Some(order.placed).filter(|at| *at > 0), ..context };
         let is_before = happened.is_some_and(|at| order.is_before(at));
         let (mut outcome, mut waits, mut still) = (Ok(()), Vec::new(), false);
         let (mut at_sums, mut shipped) = (ChangedLines::new(), Vec::new());

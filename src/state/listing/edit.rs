@@ -27,6 +27,7 @@ pub enum EditDoubt {
 
 /// The facts about a difference that matter if it turns out to be an edit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub struct EditMarks {
     /// The quantity that the reading found.
     pub(crate) typed: Option<i64>,
@@ -42,6 +43,8 @@ pub struct EditMarks {
     pub(crate) has_twin: bool,
     /// True if pushes leave this surplus in the shop.
     pub(crate) is_carried: bool,
+    /// True if an order at the time of the reading may have been overwritten or hidden. The size may be wrong by that order.
+    pub(crate) is_inexact: bool,
     pub(crate) doubt: Option<EditDoubt>,
 }
 
@@ -62,6 +65,7 @@ impl Edit {
         let marks = EditMarks {
             masked: old.masked + new.masked,
             restocked: old.restocked.max(if new.is_partly_sold { new.restocked } else { 0 }),
+            is_inexact: old.is_inexact || new.is_inexact,
             doubt: old.doubt.or(new.doubt),
             ..new
         };
@@ -98,9 +102,9 @@ impl Listing {
     }
 
     /// Notes open units of an order that may be older than a reading which found a difference in the other direction.
-    pub(crate) fn note_masking(&mut self, units: i64, occurred: Millis) {
+    pub(crate) fn note_masking(&mut self, units: i64, read_since: Millis) {
         let hides = |found: &&mut Difference| {
-            found.units.signum() == -units.signum() && occurred <= found.since + LISTED_AT_ONCE_MS
+            found.units.signum() == -units.signum() && read_since <= found.since
         };
         if let Some(found) = self.unexplained.edits_mut().find(hides) {
             found.marks.maybe_masked -= units;
@@ -134,6 +138,7 @@ impl Listing {
         absorbed *= i64::from(!self.uncounted);
         let (was_open, open) = (before.open, self.open);
         self.traces.forget(now, |trace| trace == Trace::LateSales && open.sold == 0);
+        let is_inexact = self.was_just_crossed(now);
         let restocked = (was_open.restocked - open.restocked + absorbed.min(0)).max(0);
         for Difference { units, since, marks, .. } in self.unexplained.edits_mut() {
             let (sign, was_open, open) = if *units > 0 {
@@ -144,6 +149,7 @@ impl Listing {
             if *since == now && marks.typed.is_none() {
                 (marks.typed, marks.maybe_masked) =
                     (Some(read.clamp(-LEVEL_MAX, LEVEL_MAX)), sign * was_open);
+                marks.is_inexact = is_inexact;
             } else if sign < 0 {
                 marks.restocked += restocked;
             }

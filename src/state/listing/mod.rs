@@ -2,7 +2,7 @@
 //!
 //! 1. **A channel takes its own sales off its quantity.** When an order arrives, its units first explain
 //!    [missing](Listing::missing) ones. The rest are [open](Open): either the channel took them off after the last
-//!    push, or that push overwrote them. Only a reading can tell, so the listing is read. Times are not compared:
+//!    push, or that push overwrote them. Only a reading can tell, so the listing is read. Times are compared only for edits:
 //!    clocks differ, and an order can be older than the stock that it took. Cancellations, returns, counts and
 //!    transfers are open units too, with their sign. Units that [may have been sold](UnsureSales) there are counted apart.
 //! 2. **A reading is the truth.** It is expected between `shown` less the open sales and `shown` plus the open returns.
@@ -27,6 +27,7 @@
 //! | `reading` | applies readings, and the sales that explain them |
 //! | `unexplained` | differences that no order has explained yet |
 //! | `edit`, `traces` | the size of an edit; recent events that tell it from an echo |
+//! | `crossing` | keeps later orders from changing that size |
 //! | `leeway` | differences that orders may have caused, and will never explain |
 //! | `unsure` | sales that may not have lowered the listing |
 //! | `unseen` | takes back sales that were made at another place |
@@ -35,6 +36,7 @@
 //! | `stale` | changes that a channel does not show yet |
 //! | `due` | lists of listings that wait, by time |
 
+mod crossing;
 mod due;
 mod edit;
 mod key;
@@ -57,6 +59,7 @@ use crate::command::ListingSpec;
 use crate::sync::first_counts::CountNote;
 use crate::{Millis, Stamp, limits};
 
+pub(crate) use crossing::OrderTiming;
 pub use due::DueListings;
 pub(crate) use due::{Place, place_of};
 pub(crate) use edit::Edit;

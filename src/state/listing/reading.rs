@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::crossing::returns_since;
 use super::{Late, Listing, Unanswered, Unexplained};
 use crate::limits::{self, SETTING_KEEP_MS};
 use crate::{Millis, Stamp};
@@ -33,6 +34,7 @@ impl Open {
 
 /// How a reading of one listing is judged.
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "the terms are independent")]
 pub(crate) struct ReadingTerms {
     /// How long unexplained units may wait for an order.
     pub(crate) patience: Millis,
@@ -42,19 +44,21 @@ pub(crate) struct ReadingTerms {
     pub(crate) is_wary: bool,
     /// True if a second writer has just lowered many listings of the channel.
     pub(crate) has_writer: bool,
+    /// True unless the channel overwrites edits.
+    pub(crate) takes_edits: bool,
     /// See [`State::late_by`](crate::State::late_by).
     pub(crate) late_by: Option<Millis>,
 }
 
 impl Listing {
     /// Records units that the channel itself sold (below zero) or put back on sale. They first explain differences that
-    /// readings found. Returns the units that explain nothing.
-    pub(crate) fn moved(&mut self, units: i64, now: Millis) -> i64 {
+    /// readings have found since `read_since`. Returns the units that explain nothing.
+    pub(crate) fn moved(&mut self, units: i64, read_since: Millis, now: Millis) -> i64 {
         // If units have been missing for long, this order is probably not the one that took them. Then the channel took
         // the units of this order off after the last push, so the listing is read.
         let is_late =
             self.unexplained.missing_since().is_some_and(|at| at + SETTING_KEEP_MS <= now);
-        let mut rest = self.unexplained.explain(units);
+        let mut rest = self.unexplained.explain_since(read_since, units);
         if rest != units {
             self.overwrite = None;
         }
@@ -181,7 +185,8 @@ impl Listing {
             let is_judged = terms.is_wary && is_new && !self.uncounted;
             let is_written =
                 is_judged && (self.note_overwrite(quantity, terms, now) || terms.has_writer);
-            self.unexplained.find(found, now, terms.patience);
+            let since = if terms.takes_edits { returns_since(found, now) } else { 0 };
+            self.unexplained.find_beside(since, found, now, terms.patience);
             if is_written {
                 self.unexplained.blame_writer();
             }

@@ -24,6 +24,8 @@ pub(crate) enum Trace {
     Received(i64),
     /// An edit was recorded.
     Accepted(AcceptedEdit),
+    /// An order happened that a push may have overwritten.
+    Crossed,
 }
 
 /// An edit that the ledger has recorded.
@@ -43,7 +45,9 @@ pub struct ListingTraces(Vec<(Trace, Millis)>);
 impl Trace {
     const fn keep_ms(self) -> Millis {
         match self {
-            Self::Pushed { .. } | Self::Reported | Self::LateSales => ECHO_WITHIN_MS,
+            Self::Pushed { .. } | Self::Reported | Self::LateSales | Self::Crossed => {
+                ECHO_WITHIN_MS
+            }
             Self::Received(_) | Self::Accepted(_) => SAME_DELIVERY_WITHIN_MS,
             Self::Typed { .. } => TYPED_KEEP_MS,
         }

@@ -139,14 +139,22 @@ impl Unexplained {
 
     /// Adds a difference that a reading found. Surplus units are first taken for missing ones that reappeared.
     pub(crate) fn find(&mut self, units: i64, now: Millis, patience: Millis) {
+        self.find_beside(0, units, now, patience);
+    }
+
+    /// The same, but missing units that were found before `since` stay.
+    pub(super) fn find_beside(&mut self, since: Millis, units: i64, now: Millis, patience: Millis) {
         let until = now + patience;
-        self.put(Difference { units, since: now, until, ..Difference::default() });
+        self.put(Difference { units, since: now, until, ..Difference::default() }, since);
     }
 
     /// Adds a difference that may come from a push that was given up long ago.
     pub(super) fn find_late(&mut self, units: i64, now: Millis, patience: Millis) {
         let until = now + patience;
-        self.put(Difference { units, since: now, until, is_late: true, ..Difference::default() });
+        self.put(
+            Difference { units, since: now, until, is_late: true, ..Difference::default() },
+            0,
+        );
     }
 
     /// Adds restocked units that a reading lacks. The channel did not put them back, or has sold them again.
@@ -173,9 +181,9 @@ impl Unexplained {
         }
     }
 
-    fn put(&mut self, found: Difference) {
+    fn put(&mut self, found: Difference, since: Millis) {
         let units = if found.units > 0 {
-            self.take(found.units, |known| known.units < 0)
+            self.take(found.units, |known| known.units < 0 && since <= known.since)
         } else {
             found.units
         };
@@ -219,8 +227,15 @@ impl Unexplained {
     /// Explains differences by units that were sold (below zero), put back on sale or counted. Differences that a late
     /// push may have caused are left. Returns the units that explain nothing.
     pub(crate) fn explain(&mut self, units: i64) -> i64 {
+        self.explain_since(0, units)
+    }
+
+    /// The same for the differences that were found at a time or later.
+    pub(super) fn explain_since(&mut self, since: Millis, units: i64) -> i64 {
         let sign = units.signum();
-        let is_meant = |found: &Difference| found.units.signum() == sign && found.may_be_drift();
+        let is_meant = |found: &Difference| {
+            found.units.signum() == sign && found.may_be_drift() && since <= found.since
+        };
         // Equal sales in two shops look like an echo. That doubt must not pass to a later edit.
         let rest = self.take(units.abs(), |found| {
             units < 0

@@ -47,13 +47,11 @@ impl Listing {
         let seen = gone.min(self.open.sold);
         // The push expected sales that were taken back since, and their units were gone nevertheless.
         self.unexplained.find(seen - gone, now, terms.patience);
+        if terms.takes_edits {
+            // Sales that a reading has found gone must not open again. They would hide an edit of their size.
+            self.since_request.sold = self.since_request.sold.min(self.open.sold - seen);
+        }
         self.unseen.close(self.open.sold - seen, self.since_request.sold, now);
-    }
-
-    /// Closes the open units that a reading has found gone already. They would hide an edit of their size.
-    pub(crate) fn close_reopened(&mut self) {
-        self.open.sold -= self.unseen.reopened().min(self.open.sold);
-        self.unseen.set(self.unseen.units.max(0), self.unseen.since);
     }
 
     /// Takes back units that were recorded as sold here, and were sold elsewhere. Units that they explained are missing.

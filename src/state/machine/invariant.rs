@@ -4,8 +4,8 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use crate::allocation::Mode;
 use crate::allocation::sums::is_sum;
-use crate::allocation::{self, Mode};
 use crate::ledger::{Level, Movement, MovementKind};
 use crate::links::catalogue::{LinkState, Presence};
 use crate::machine::State;
@@ -235,9 +235,7 @@ fn adds_up<'a>(
 /// This holds after every raise. A fact that lowers the available units may break it until the pushes that lower the
 /// listings are through.
 pub fn exposure_is_covered(data: &Data, sku: &str) -> Result<(), String> {
-    let split = |sku: &str| {
-        data.policy_of(sku).is_some_and(|policy| policy.mode == Mode::Split)
-    };
+    let split = |sku: &str| data.policy_of(sku).is_some_and(|policy| policy.mode == Mode::Split);
     let Some(stock) = data.stock.get(sku).filter(|stock| split(sku) && !stock.status.is_stockless)
     else {
         return Ok(());

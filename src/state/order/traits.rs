@@ -32,6 +32,9 @@ pub struct OrderTraits {
     /// Further lines, of items whose stock the channel does not track. They count only for SKUs that have stock.
     #[serde(with = "formats::since_4")]
     pub untracked: Vec<LineImage>,
+    /// True if the shop has not taken its units yet, as of a cart or an unpaid order.
+    #[serde(with = "formats::since_4")]
+    pub is_pending: bool,
 }
 
 impl OrderTraits {

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::sides::{MergeSide, merged_counts};
 use super::{FormerSku, SkuTexts, TextSource};
-use crate::allocation::{Mode};
+use crate::allocation::Mode;
 use crate::ledger::{Level, Movement, MovementKind};
 use crate::limits::{LISTINGS_ON_CHANNEL_MAX, NAME_LEN_MAX, RENAMES_MAX};
 use crate::links::names::trimmed;

@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use crate::ledger::{Booker, BookingRefusal, Level, Movement, MovementKind};
-use crate::listing::{Listing, ListingKey, Place, Stale};
+use crate::listing::{Listing, ListingKey, OrderTiming, Place, Stale};
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::notices::SkuBefore;
@@ -32,7 +32,9 @@ pub(crate) struct Booking<'a> {
     pub(crate) reason: Option<&'a str>,
     /// When it happened, by the clock of the channel or client that reported it.
     pub(crate) occurred: Option<Millis>,
-    /// When that was received. The deadlines of pushes count from then.
+    /// When its order was placed, by the same clock.
+    pub(crate) ordered_at: Option<Millis>,
+    /// When the report was received. The deadlines of pushes count from then.
     pub(crate) since: u64,
     /// The site that sold the units, if they are drawn from a [sum](crate::allocation::sums).
     pub(crate) site: Option<&'a str>,
@@ -64,6 +66,7 @@ impl<'a> Booking<'a> {
             reference: None,
             reason: None,
             occurred: None,
+            ordered_at: None,
             since: work.stamp.now,
             site: None,
             is_sale_in_erp: false,
@@ -298,6 +301,7 @@ impl State {
             _ => return,
         };
         let shows_on_hand = known.definition.shows_on_hand();
+        let timing = OrderTiming::of(booking, &known.definition, self.data.now);
         let moved = self.moved_by(channel, booking);
         let paced = paced(booking, &moved).filter(|_| booking.kind == MovementKind::Sale);
         let now = self.data.now;
@@ -308,18 +312,22 @@ impl State {
             }
             let is_in_doubt = units < 0 && self.is_in_doubt(booking, place, &moved);
             // One change for both, because each unpacks the listing and packs it again.
+            let mut read_since = 0;
             let rest = self.change_listing(place, |listing| {
+                if let Some(timing) = timing.filter(|_| !listing.uncounted) {
+                    read_since = listing.note_order(timing, now);
+                }
                 if is_paced {
                     listing.pace.sold = listing.pace.sold.saturating_add(sold(booking));
                 }
                 match (shows_on_hand, is_in_doubt) {
                     (true, _) => None,
                     (false, true) => Some(-listing.maybe_sold(-units, now)),
-                    (false, false) => Some(listing.moved(units, now)),
+                    (false, false) => Some(listing.moved(units, read_since, now)),
                 }
             });
             if let Some(rest) = rest.flatten() {
-                self.note_explained(place, units, rest, booking.occurred);
+                self.note_explained(place, units, rest, booking.occurred, read_since);
             }
         }
     }

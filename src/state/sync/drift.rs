@@ -260,9 +260,11 @@ impl State {
         }
         if self.uses(Feature::LateEvents) {
             if self.change_listing(place, |listing| listing.excuse(units)) == Some(true) {
-                // Where breakages are typed, silence would leave them on sale. A busy listing always has some leeway.
+                // Where edits count, silence would lose them. But a busy listing often has a small surplus from its orders.
                 let is_typed = self.data.edit_mode(key.channel()) == EditMode::Accept;
-                if is_typed && units < 0 && !listing.leeway.is_of_order(units) {
+                if is_typed
+                    && (!(0..DRIFT_MIN).contains(&units) || listing.leeway.is_of_order(units))
+                {
                     self.judge_edit(work, place, &listing, edit.doubted(Some(EditDoubt::Orders)));
                 }
                 return;
@@ -417,17 +419,19 @@ impl State {
     /// The channel moved units itself: its listing shows that already, or will, or a push since has set it over.
     pub(crate) fn note_own_move(&mut self, place: &Place, units: i64, occurred: Option<Millis>) {
         let now = self.data.now;
-        let rest = self.change_listing(place, |listing| listing.moved(units, now)).unwrap_or(0);
-        self.note_explained(place, units, rest, occurred);
+        let rest = self.change_listing(place, |listing| listing.moved(units, 0, now)).unwrap_or(0);
+        self.note_explained(place, units, rest, occurred, 0);
     }
 
-    /// Explains a drift by the `rest` of moved units, which explained no difference of their listing.
+    /// Explains a drift by the `rest` of moved units, which explained no difference that their listing has found since
+    /// `read_since`.
     pub(crate) fn note_explained(
         &mut self,
         place: &Place,
         units: i64,
         rest: i64,
         occurred: Option<Millis>,
+        read_since: Millis,
     ) {
         let now = self.data.now;
         let had_drift = self.data.drifts.known.get(place).is_some();
@@ -462,7 +466,7 @@ impl State {
             });
         }
         if let Some(occurred) = occurred.filter(|_| open != 0) {
-            self.note_open_units(place, open, occurred);
+            self.note_open_units(place, open, occurred, read_since);
         }
     }
 

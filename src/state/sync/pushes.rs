@@ -163,14 +163,10 @@ impl State {
         // An unpaid order may hold the units that a push takes off sale. Only a poll tells if others may have them.
         let may_hold = known.definition.capabilities().holds_unpaid && known.definition.fetches;
         let doubts_lowering = is_new && may_hold && self.data.is_split(&place.1);
-        let takes_edits = self.data.edit_mode(channel) != EditMode::Overwrite;
-        let is_whole = takes_edits && !self.data.takes_split_stock(&place.1);
+        let is_whole = terms.takes_edits && !self.data.takes_split_stock(&place.1);
         let unseen = Cell::new(None);
         let balance = |listing: &mut Listing, read: i64, pushed: Option<i64>| {
             if terms.late_by.is_some() && !terms.is_first {
-                if takes_edits {
-                    listing.close_reopened();
-                }
                 let absorbed = listing.balance(&before, pushed, intent, stamp.now);
                 unseen.set(Some(listing.mark_edits(&before, read, absorbed, stamp.now)));
             }
@@ -270,6 +266,8 @@ impl State {
             is_first: self.data.is_outdated(listing),
             is_wary: self.uses(Feature::Offers) && !channel.definition.shows_on_hand(),
             has_writer: channel.second_writer.is_at_work(self.data.now),
+            takes_edits: channel.definition.edit_mode() != EditMode::Overwrite
+                && !listing.uncounted,
             late_by: self.late_by(channel),
         }
     }

@@ -252,6 +252,25 @@ fn an_edit_during_a_sale_keeps_its_size() {
     }
 }
 
+// An order without units looks like a cancelled one, which may have moved the shop's quantity. The edit was set back in silence.
+#[test]
+fn an_order_without_units_hides_no_edit() {
+    for (typed, is_pending) in [(6, true), (14, true), (9, true), (6, false), (11, false)] {
+        let mut shops = Shops::new(Accept);
+        shops.set(0, typed);
+        let mut order = image("cart", shops.node.now, &[("1", Some("P-0"), 0)]);
+        let Fact::Image { traits, .. } = &mut order else { unreachable!() };
+        *traits = state::order::OrderTraits { is_pending, ..Default::default() }.boxed();
+        shops.deliver(0, vec![order]);
+        shops.rest();
+        if !is_pending {
+            assert_eq!(shops.drifts(), [(typed - 10, Some(EditDoubt::Orders))]);
+            shops.decide(true);
+        }
+        shops.assert(typed, &[]);
+    }
+}
+
 #[test]
 fn a_push_carries_a_raise_along() {
     let mut shops = Shops::new(Accept);

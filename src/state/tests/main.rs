@@ -3,6 +3,7 @@
 
 mod alarms;
 mod audits;
+mod busy_edits;
 mod changes;
 mod checkouts;
 mod common;

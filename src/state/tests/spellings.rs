@@ -73,7 +73,9 @@ fn two_spellings_of_an_older_release_stay_apart_and_are_reported() {
 // The safety stock of a whole range would be on sale, because its files and its policy were typed on different systems.
 #[test]
 fn a_pattern_matches_each_spelling() {
-    for (form, pattern) in [(0, "E\u{301}T*"), (1, "\u{c9}T*"), (1, "?T?"), (1, "E*"), (2, "*T\u{c9}")] {
+    for (form, pattern) in
+        [(0, "E\u{301}T*"), (1, "\u{c9}T*"), (1, "?T?"), (1, "E*"), (2, "*T\u{c9}")]
+    {
         for is_upgraded in [false, true] {
             let mut node = Node { now: START, ..Node::default() };
             if is_upgraded {

@@ -106,6 +106,7 @@ pub(super) fn understand(value: &Value, settings: &OrderSettings) -> Result<Unde
         history: order.history(version).filter(|_| status == "completed" && !is_reduced),
         originals: order.originals(settings),
         name: order_name(&order.number, &order.id.to_string()),
+        is_pending: stage_of(status) == Stage::Before,
         ..OrderTraits::default()
     };
     let id = order.id.to_string();

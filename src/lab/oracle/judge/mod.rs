@@ -72,6 +72,12 @@ impl Judge {
         self.stocks.entry(item.clone()).or_default().available = units;
     }
 
+    /// The units of an item that can truly be sold.
+    #[must_use]
+    pub fn available(&self, item: &JudgedItem) -> Units {
+        self.stocks.get(item).map_or(0, |stock| stock.available)
+    }
+
     /// Adds an offer, with the quantity that it shows at the beginning.
     pub fn offer(&mut self, channel: &str, item: &JudgedItem, shown: Units) {
         let offer = Offer::new(shown);

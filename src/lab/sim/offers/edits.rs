@@ -5,12 +5,17 @@ use std::time::Duration;
 use cluster::codec;
 use marketplace::season::{SKUS, sku_name};
 use marketplace::{SettingManner, ShopKind};
+use oracle::JudgedItem;
 use state::Command;
+use state::command::{ApiRequest, MovementRequest, Movements, StockCount};
+use state::ledger::MovementKind;
 use tokio::time::sleep;
 
 use super::kinds::KINDS;
 use super::telling;
 use super::troubles::shop_of;
+use crate::LOCATION;
+use crate::actors::clients::requested;
 use crate::world::{Sim, World};
 
 /// The shops in which the merchant works.
@@ -21,10 +26,12 @@ const DELIVERED_MIN: i64 = 12;
 const BROKEN_MAX: u64 = 4;
 /// The hub may ask about one in so many edits.
 const ASKED_ONE_IN: usize = 4;
+/// The merchant does the requested counts this many rounds after the last customer, when all edits are recorded.
+const ROUNDS_UNTIL_COUNT: u32 = 60;
 
 /// Edits while customers buy. Each question gets the answer that the shop is right, so a false one creates or loses units too.
 pub(super) async fn work(sim: Sim) {
-    let (mut typed, mut asked) = (0, 0);
+    let (mut typed, mut asked, mut calm_rounds) = (0, 0, 0);
     loop {
         sleep(EDITS_EVERY).await;
         sim.with(|world| {
@@ -32,7 +39,13 @@ pub(super) async fn work(sim: Sim) {
             if world.fronts().is_selling {
                 edit(&sim, world, &sku_name(typed % SKUS));
                 typed += 1;
-            } else if asked * ASKED_ONE_IN > typed {
+                return;
+            }
+            calm_rounds += 1;
+            if calm_rounds == ROUNDS_UNTIL_COUNT {
+                asked += count_on_request(world);
+            }
+            if asked * ASKED_ONE_IN > typed {
                 world
                     .breaks("I8", format!("the merchant was asked about {asked} of {typed} edits"));
             }
@@ -75,4 +88,27 @@ fn accept_drifts(world: &mut World) -> usize {
         world.commit(world.now, codec::encode(&Command::Decide { drift, accept: true }));
     }
     open.len().saturating_sub(drifts(world).len())
+}
+
+/// Counts the SKUs for which the hub asks, and returns their number.
+fn count_on_request(world: &mut World) -> usize {
+    let mut counted = 0;
+    for sku in (0..SKUS).map(sku_name) {
+        let data = world.log.head.state.data();
+        let Some(level) = data.level(&sku, LOCATION).filter(|of| data.needs_count(of)) else {
+            continue;
+        };
+        let available = world.fronts().judges.available(&JudgedItem::new(&sku, LOCATION));
+        let units = available + level.on_hand - level.available();
+        let id = format!("recount of {sku}");
+        let count = MovementRequest {
+            count: Some(StockCount { units, index: u64::MAX }),
+            ..requested(&id, MovementKind::Adjustment, (&sku, LOCATION), 0)
+        };
+        let asked = ApiRequest::Movements(Movements { atomic: false, movements: vec![count] });
+        let request = Command::Request { idempotency: None, asked, token: None };
+        world.commit(world.now, codec::encode(&request));
+        counted += 1;
+    }
+    counted
 }

@@ -105,6 +105,11 @@ impl Judges {
         }
     }
 
+    /// The units of an item that can truly be sold.
+    pub(super) fn available(&self, item: &JudgedItem) -> i64 {
+        self.on_sale.available(item)
+    }
+
     /// Runs `act` on each judge.
     pub(super) fn each(&mut self, act: impl Fn(&mut Judge)) {
         act(&mut self.on_sale);

@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::{Cart, CartLine, LackingListing};
-use crate::allocation::{Other};
+use crate::allocation::Other;
 use crate::limits::{LACKING_LISTINGS_MAX, ORDER_LINES_MAX, QUANTITY_MAX};
 use crate::listing::Place;
 use crate::machine::{State, Work};

@@ -16,7 +16,8 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::Millis;
-use crate::limits::{DRIFT_MIN, ECHO_WITHIN_MS, MINUTE_MS};
+use crate::channel::Definition;
+use crate::limits::{DRIFT_MIN, ECHO_WITHIN_MS, LISTED_AT_ONCE_MS, MINUTE_MS};
 use crate::listing::{Difference, Edit, EditDoubt, Listing, ListingKey, Place, Trace};
 use crate::machine::data::Data;
 use crate::machine::{State, Work};
@@ -36,13 +37,18 @@ pub enum EditMode {
     Accept,
 }
 
+impl Definition {
+    /// The mode in effect. That of an ERP has none, nor has that of a channel that gets no quantities.
+    pub(crate) fn edit_mode(&self) -> EditMode {
+        if self.is_told() && !self.shows_on_hand() { self.edits } else { EditMode::Overwrite }
+    }
+}
+
 impl Data {
-    /// The mode of a channel. That of an ERP has no effect, nor has that of a channel that gets no quantities.
+    /// The mode of a channel that is in effect.
     #[must_use]
     pub fn edit_mode(&self, channel: &str) -> EditMode {
-        let definition = self.channels.get(channel).map(|known| &known.definition);
-        let applies = definition.filter(|of| of.is_told() && !of.shows_on_hand());
-        applies.map(|of| of.edits).unwrap_or_default()
+        self.channels.get(channel).map(|known| known.definition.edit_mode()).unwrap_or_default()
     }
 
     /// The units that stay off sale everywhere until a person decides on the drift of a listing.
@@ -187,6 +193,11 @@ impl State {
         if let Some(trace) = edit.trace() {
             self.trace(place, trace);
         }
+        if edit.marks.is_inexact {
+            for location in self.data.sources_at(place, listing).to_vec() {
+                self.ask_for_count(work, &place.1, &location);
+            }
+        }
         let is_accepted = mode == EditMode::Accept && edit.marks.doubt.is_none();
         if is_accepted && self.accept_edit(work, place, edit) {
             return;
@@ -201,10 +212,17 @@ impl State {
     }
 
     /// Relates the open units of an order to the edits of its listing.
-    pub(super) fn note_open_units(&mut self, place: &Place, units: i64, occurred: Millis) {
+    pub(super) fn note_open_units(
+        &mut self,
+        place: &Place,
+        units: i64,
+        occurred: Millis,
+        read_since: Millis,
+    ) {
         let (now, channel) = (self.data.now, place.0.channel());
         if self.dues.wakes.count(channel) > 0 {
-            self.change_listing(place, |listing| listing.note_masking(units, occurred));
+            let since = read_since.max(occurred.saturating_sub(LISTED_AT_ONCE_MS));
+            self.change_listing(place, |listing| listing.note_masking(units, since));
         }
         if self.data.edit_mode(channel) == EditMode::Overwrite {
             return;

@@ -1,0 +1,85 @@
+//! Keeps the size of a waiting edit apart from the orders around it.
+//!
+//! Usually any order may explain a difference: if the order came after the reading, the next reading finds its units again. That
+//! fails if a push overwrites the order, or if a restock hides it, and then a part of the edit is lost. So where edits count, an
+//! order from after a reading does not explain it. If the times are too close to tell, the edit is inexact.
+
+use super::{Listing, Trace};
+use crate::Millis;
+use crate::channel::Definition;
+use crate::ledger::MovementKind;
+use crate::limits::{DRIFT_MIN, SECOND_MS, SETTING_KEEP_MS};
+use crate::stock::booking::Booking;
+use crate::sync::edits::EditMode;
+
+/// Orders have their time in whole seconds.
+const ORDER_TIME_STEP_MS: Millis = SECOND_MS;
+/// The shop's clock may be this far ahead unnoticed. Beyond that, a sale that is read before its order arrives becomes a question.
+const CLOCK_AHEAD_MS: Millis = SECOND_MS;
+/// A reading that ends this long after an order may be the first one after it.
+const READ_WITHIN_MS: Millis = 3 * SECOND_MS;
+
+/// An order of a channel whose edits count.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct OrderTiming {
+    /// The earliest and the latest time at which it changed the quantity, by the shop's clock.
+    earliest: Millis,
+    latest: Millis,
+    /// True if the channel compares and sets a quantity in one step, so that no push overwrites an order.
+    sets_atomically: bool,
+    /// True unless it is a sale. A reading cannot tell a restock from a sale that it hides.
+    may_hide_sales: bool,
+}
+
+impl OrderTiming {
+    /// `None` if the booking's channel overwrites edits, or if it has no time or one in the future.
+    pub(crate) fn of(booking: &Booking<'_>, channel: &Definition, now: Millis) -> Option<Self> {
+        let latest = booking.occurred.filter(|at| *at <= now + ORDER_TIME_STEP_MS)?;
+        let placed = booking.ordered_at.filter(|_| booking.kind == MovementKind::Sale);
+        (channel.edit_mode() != EditMode::Overwrite).then(|| Self {
+            earliest: placed.map_or(latest, |placed| placed.min(latest)),
+            latest,
+            may_hide_sales: booking.kind != MovementKind::Sale,
+            sets_atomically: channel.capabilities().sets_atomically,
+        })
+    }
+}
+
+impl Listing {
+    /// Returns true if a push may have overwritten an order.
+    fn is_crossed_by_push(&self, order: OrderTiming, now: Millis) -> bool {
+        let at = order.latest;
+        let began = at.saturating_sub(SETTING_KEEP_MS)..=at + ORDER_TIME_STEP_MS;
+        let mut pushes =
+            self.traces.recent(now).filter(|(of, _)| matches!(of, Trace::Pushed { .. }));
+        !order.sets_atomically
+            && (self.in_flight.is_some() || self.confirmed.is_some_and(|(_, ended)| at <= ended))
+            && pushes.any(|(_, time)| began.contains(&time))
+    }
+
+    /// Notes an order, and returns the time of the oldest reading that it may explain.
+    pub(crate) fn note_order(&mut self, order: OrderTiming, now: Millis) -> Millis {
+        let is_crossed = self.is_crossed_by_push(order, now);
+        let since = order.earliest.saturating_sub(if is_crossed { 0 } else { CLOCK_AHEAD_MS });
+        if is_crossed {
+            self.traces.add(Trace::Crossed, order.latest);
+        }
+        let readings = since..=order.latest + READ_WITHIN_MS;
+        for found in self.unexplained.edits_mut().filter(|of| readings.contains(&of.since)) {
+            found.marks.is_inexact |=
+                is_crossed || order.may_hide_sales && found.marks.is_partly_sold;
+        }
+        since
+    }
+
+    /// Returns true if a push may have overwritten an order just before a reading that ends now.
+    pub(super) fn was_just_crossed(&self, now: Millis) -> bool {
+        self.traces.time_of(Trace::Crossed, now).is_some_and(|at| now <= at + READ_WITHIN_MS)
+    }
+}
+
+/// The time of the oldest missing units that a surplus may bring back. A few units are more likely a restock whose order is on
+/// its way, than the correction of an older edit.
+pub(super) const fn returns_since(surplus: i64, now: Millis) -> Millis {
+    if surplus < DRIFT_MIN { now.saturating_sub(CLOCK_AHEAD_MS) } else { 0 }
+}
