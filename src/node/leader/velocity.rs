@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use cluster::{Clock, Role};
 use state::allocation::policy::{
-    Buffer, HALF_LIFE_DEFAULT_MS, Mode, Policy, RISK_DEFAULT_PPM, WHOLE_PPM, policy_of,
+    Buffer, HALF_LIFE_DEFAULT_MS, Mode, Policy, RISK_DEFAULT_PPM, WHOLE_PPM,
 };
 use state::allocation::velocity::{Measured, SalesPace};
 use state::limits::{HOUR_MS, MEASURED_MAX, MINUTE_MS, WINDOW_SALE_MS};
