@@ -254,7 +254,7 @@ pub(crate) static BUGS: &[Bug] = &[
     Bug {
         breaks: "an order explains missing units, and is not taken off beside them",
         file: "src/state/listing/reading.rs",
-        right: "self.unexplained.explain(units)",
+        right: "self.unexplained.explain_since(read_since, units)",
         wrong: "units",
         caught_by: state("scripts::readings::a_lost_webhook"),
     },
