@@ -230,7 +230,7 @@ impl Unexplained {
         self.explain_since(0, units)
     }
 
-    /// The same for the differences that were found at a time or later.
+    /// The same for the differences that were found at a time or later; 0 if the time of the units is unknown.
     pub(super) fn explain_since(&mut self, since: Millis, units: i64) -> i64 {
         let sign = units.signum();
         let is_meant = |found: &Difference| {
@@ -242,7 +242,14 @@ impl Unexplained {
                 && is_meant(found)
                 && (found.marks.has_twin || found.marks.doubt == Some(EditDoubt::Repeated))
         });
-        sign * self.take(rest, is_meant)
+        if since == 0 {
+            return sign * self.take(rest, is_meant);
+        }
+        // The oldest come first, because a later order can explain only the newer ones.
+        self.0.reverse();
+        let rest = self.take(rest, is_meant);
+        self.0.reverse();
+        sign * rest
     }
 
     /// Explains missing units that a late push may have caused by sold ones. Returns the units that it explained.
