@@ -4,11 +4,11 @@
 //! fails if a push overwrites the order, or if a restock hides it, and then a part of the edit is lost. So where edits count, an
 //! order from after a reading does not explain it. If the times are too close to tell, the edit is inexact.
 
-use super::{Listing, Trace};
+use super::{Difference, Listing, Trace};
 use crate::Millis;
 use crate::channel::Definition;
 use crate::ledger::MovementKind;
-use crate::limits::{DRIFT_MIN, SECOND_MS, SETTING_KEEP_MS};
+use crate::limits::{DRIFT_MIN, LISTED_AT_ONCE_MS, SECOND_MS, SETTING_KEEP_MS};
 use crate::stock::booking::Booking;
 use crate::sync::edits::EditMode;
 
@@ -64,8 +64,12 @@ impl Listing {
         if is_crossed {
             self.traces.add(Trace::Crossed, order.latest);
         }
-        let readings = since..=order.latest + READ_WITHIN_MS;
-        for found in self.unexplained.edits_mut().filter(|of| readings.contains(&of.since)) {
+        // An overwritten sale can pass for a part of an earlier surplus: see `note_masking`.
+        let is_near = |of: &&mut Difference| {
+            let margin = if of.units > 0 { LISTED_AT_ONCE_MS } else { 0 };
+            (since.saturating_sub(margin)..=order.latest + READ_WITHIN_MS).contains(&of.since)
+        };
+        for found in self.unexplained.edits_mut().filter(is_near) {
             found.marks.is_inexact |=
                 is_crossed || order.may_hide_sales && found.marks.is_partly_sold;
         }

@@ -102,9 +102,9 @@ impl Listing {
     }
 
     /// Notes open units of an order that may be older than a reading which found a difference in the other direction.
-    pub(crate) fn note_masking(&mut self, units: i64, read_since: Millis) {
+    pub(crate) fn note_masking(&mut self, units: i64, occurred: Millis) {
         let hides = |found: &&mut Difference| {
-            found.units.signum() == -units.signum() && read_since <= found.since
+            found.units.signum() == -units.signum() && occurred <= found.since + LISTED_AT_ONCE_MS
         };
         if let Some(found) = self.unexplained.edits_mut().find(hides) {
             found.marks.maybe_masked -= units;

@@ -236,20 +236,20 @@ impl Unexplained {
         let is_meant = |found: &Difference| {
             found.units.signum() == sign && found.may_be_drift() && since <= found.since
         };
+        if since > 0 {
+            // The oldest come first, because a later order can explain only the newer ones.
+            self.0.reverse();
+            let rest = self.take(units.abs(), is_meant);
+            self.0.reverse();
+            return sign * rest;
+        }
         // Equal sales in two shops look like an echo. That doubt must not pass to a later edit.
         let rest = self.take(units.abs(), |found| {
             units < 0
                 && is_meant(found)
                 && (found.marks.has_twin || found.marks.doubt == Some(EditDoubt::Repeated))
         });
-        if since == 0 {
-            return sign * self.take(rest, is_meant);
-        }
-        // The oldest come first, because a later order can explain only the newer ones.
-        self.0.reverse();
-        let rest = self.take(rest, is_meant);
-        self.0.reverse();
-        sign * rest
+        sign * self.take(rest, is_meant)
     }
 
     /// Explains missing units that a late push may have caused by sold ones. Returns the units that it explained.

@@ -312,11 +312,9 @@ impl State {
             }
             let is_in_doubt = units < 0 && self.is_in_doubt(booking, place, &moved);
             // One change for both, because each unpacks the listing and packs it again.
-            let mut read_since = 0;
             let rest = self.change_listing(place, |listing| {
-                if let Some(timing) = timing.filter(|_| !listing.uncounted) {
-                    read_since = listing.note_order(timing, now);
-                }
+                let timing = timing.filter(|_| !listing.uncounted);
+                let read_since = timing.map_or(0, |timing| listing.note_order(timing, now));
                 if is_paced {
                     listing.pace.sold = listing.pace.sold.saturating_add(sold(booking));
                 }
@@ -327,7 +325,7 @@ impl State {
                 }
             });
             if let Some(rest) = rest.flatten() {
-                self.note_explained(place, units, rest, booking.occurred, read_since);
+                self.note_explained(place, units, rest, booking.occurred);
             }
         }
     }

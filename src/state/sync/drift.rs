@@ -420,18 +420,16 @@ impl State {
     pub(crate) fn note_own_move(&mut self, place: &Place, units: i64, occurred: Option<Millis>) {
         let now = self.data.now;
         let rest = self.change_listing(place, |listing| listing.moved(units, 0, now)).unwrap_or(0);
-        self.note_explained(place, units, rest, occurred, 0);
+        self.note_explained(place, units, rest, occurred);
     }
 
-    /// Explains a drift by the `rest` of moved units, which explained no difference that their listing has found since
-    /// `read_since`.
+    /// Explains a drift by the `rest` of moved units, which explained no difference of their listing.
     pub(crate) fn note_explained(
         &mut self,
         place: &Place,
         units: i64,
         rest: i64,
         occurred: Option<Millis>,
-        read_since: Millis,
     ) {
         let now = self.data.now;
         let had_drift = self.data.drifts.known.get(place).is_some();
@@ -466,7 +464,7 @@ impl State {
             });
         }
         if let Some(occurred) = occurred.filter(|_| open != 0) {
-            self.note_open_units(place, open, occurred, read_since);
+            self.note_open_units(place, open, occurred);
         }
     }
 

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Millis;
 use crate::channel::Definition;
-use crate::limits::{DRIFT_MIN, ECHO_WITHIN_MS, LISTED_AT_ONCE_MS, MINUTE_MS};
+use crate::limits::{DRIFT_MIN, ECHO_WITHIN_MS, MINUTE_MS};
 use crate::listing::{Difference, Edit, EditDoubt, Listing, ListingKey, Place, Trace};
 use crate::machine::data::Data;
 use crate::machine::{State, Work};
@@ -212,17 +212,10 @@ impl State {
     }
 
     /// Relates the open units of an order to the edits of its listing.
-    pub(super) fn note_open_units(
-        &mut self,
-        place: &Place,
-        units: i64,
-        occurred: Millis,
-        read_since: Millis,
-    ) {
+    pub(super) fn note_open_units(&mut self, place: &Place, units: i64, occurred: Millis) {
         let (now, channel) = (self.data.now, place.0.channel());
         if self.dues.wakes.count(channel) > 0 {
-            let since = read_since.max(occurred.saturating_sub(LISTED_AT_ONCE_MS));
-            self.change_listing(place, |listing| listing.note_masking(units, since));
+            self.change_listing(place, |listing| listing.note_masking(units, occurred));
         }
         if self.data.edit_mode(channel) == EditMode::Overwrite {
             return;
