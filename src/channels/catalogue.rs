@@ -44,13 +44,15 @@ pub struct ProductOutline {
     pub listings: Vec<String>,
     /// True if it is not published.
     pub is_draft: bool,
+    /// True if the marketplace ships it, if the channel says so. It is fetched if the ledger knows otherwise.
+    pub is_fulfilled: Option<bool>,
 }
 
 impl ProductOutline {
     /// The outline of a listing that is fetched by its own id.
     #[must_use]
     pub fn of_listing(id: &str) -> Self {
-        Self { id: id.into(), listings: vec![id.into()], is_draft: false }
+        Self { id: id.into(), listings: vec![id.into()], is_draft: false, is_fulfilled: None }
     }
 }
 

@@ -17,6 +17,7 @@ pub mod json;
 pub mod kits;
 pub mod lines;
 pub mod listings;
+pub mod managed;
 pub mod originals;
 pub mod personal;
 pub mod poll;
@@ -27,6 +28,7 @@ pub mod stage;
 pub mod time;
 
 use state::command::Fact;
+use state::locations::MirrorFact;
 
 pub use signature::{BadSignature, SignedRequest, Verified};
 
@@ -57,6 +59,14 @@ pub enum Understood {
     Dead(String),
     /// A request to confirm a subscription by fetching this URL, which was checked.
     Confirm(String),
+}
+
+impl Understood {
+    /// An order that the marketplace ships from stock which the seller does not run.
+    #[must_use]
+    pub fn fulfilled(order: String) -> Self {
+        Self::Facts(vec![Fact::Mirror(MirrorFact::Fulfilled(order))])
+    }
 }
 
 impl Parsed {

@@ -10,6 +10,7 @@
 //! | --- | --- |
 //! | `kind`, `settings` | the description of a kind; the keys of a channel |
 //! | `source`, `erp`, `places` | a channel as a source of orders and listings; as an ERP; its warehouses |
+//! | `managed` | the stock that a channel keeps for the seller |
 //! | `connect` | the checks of a new channel, and the subscriptions of its webhooks |
 //! | `report` | catalogues that a marketplace prepares as a file |
 //! | `outcome`, `compared`, `pushed`, `lagging` | results of pushes, and parts that several clients need for them |
@@ -26,6 +27,7 @@ pub mod erp;
 pub mod generic;
 pub mod kind;
 pub mod lagging;
+pub mod managed;
 pub mod odoo;
 pub mod outcome;
 pub mod places;

@@ -21,10 +21,10 @@ pub struct ListedPlace {
 }
 
 /// Parses a list of places. `read` returns `None` for a place of another shape, which makes the whole answer an error.
-pub(super) fn listed(
+pub(super) fn listed<T>(
     places: Option<&Value>,
-    read: impl Fn(&Value) -> Option<ListedPlace>,
-) -> Result<Vec<ListedPlace>, ApiError> {
+    read: impl Fn(&Value) -> Option<T>,
+) -> Result<Vec<T>, ApiError> {
     if places.is_some_and(Value::is_null) {
         return Ok(Vec::new());
     }

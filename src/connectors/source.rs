@@ -12,6 +12,7 @@ use state::{Millis, State};
 use crate::api::{ApiError, check_page};
 use crate::connect::{Subscribing, Subscriptions};
 use crate::erp::Erp;
+use crate::managed::ManagedStock;
 use crate::places::ListedPlace;
 use crate::settings::ChannelConfig;
 
@@ -113,6 +114,11 @@ pub trait OrderSource: Send + Sync + 'static {
     /// A note for `channel status`: the names of the locations whose ids are in the config, or why the channel does not
     /// say from which places it ships.
     fn locations(&self) -> Option<String> {
+        None
+    }
+
+    /// The stock that the channel keeps for the seller, if it has warehouses.
+    fn managed_stock(&self) -> Option<&dyn ManagedStock> {
         None
     }
 

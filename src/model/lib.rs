@@ -2,7 +2,7 @@
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | `stock`, `movements`, `orders`, `reservations`, `reorder`, `export` | the ledger |
+//! | `stock`, `locations`, `movements`, `orders`, `reservations`, `reorder`, `export` | the ledger |
 //! | `changes`, `feeds` | files, their previews and their undo |
 //! | `channels`, `catalogue`, `mapping`, `explain`, `checkout` | channels and what they show |
 //! | `conditions`, `attention` | the codes of everything that can be wrong; the list of it |
@@ -39,6 +39,7 @@ pub mod explain;
 pub mod export;
 pub mod feeds;
 pub mod joining;
+pub mod locations;
 pub mod manage;
 pub mod mapping;
 pub mod movements;

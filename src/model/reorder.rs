@@ -37,7 +37,7 @@ pub struct ReorderExportQuery {
     pub format: Option<ExportFormat>,
 }
 
-/// A SKU that runs out. Its quantities are those of all locations.
+/// A SKU that runs out. Its quantities are those of all locations whose stock can be sold.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct ReorderLine {
     pub sku: String,

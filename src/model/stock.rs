@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use crate::locations::LocationRole;
 use crate::{OpenEnum, named_enum};
 
 /// Quantities of one SKU.
@@ -32,12 +33,18 @@ pub struct StockDetails {
     pub in_kits: Vec<String>,
     /// Units that its listings, and those of its kits, sell a day, as last measured.
     pub sales_per_day: Option<f64>,
-    /// Days that the available units last at that pace; null if it does not sell.
+    /// The available units that can be sold. It lacks those at locations that are not for sale, and those of a supplier or
+    /// a manager from which no shop sells.
+    pub sellable: Option<i64>,
+    /// Days that the sellable units last at that pace; null if it does not sell.
     pub days_left: Option<f64>,
     #[serde(flatten)]
     pub total: UnitsByKind,
     /// The quantities at each location.
     pub locations: BTreeMap<String, UnitsByKind>,
+    /// Its locations that are not simply the seller's own.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub location_kinds: BTreeMap<String, LocationRole>,
     /// The parts of `escrowed` that each node may still reserve alone, by location and node.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(value_type = BTreeMap<String, BTreeMap<String, i64>>)]
@@ -62,6 +69,24 @@ pub struct StockDetails {
 }
 
 impl StockDetails {
+    /// The units that can be sold. A node of release 0.3 counts all locations.
+    #[must_use]
+    pub fn for_sale(&self) -> i64 {
+        self.sellable.unwrap_or(self.total.available)
+    }
+
+    /// Returns true if it has stock at a location where counts are refused.
+    #[must_use]
+    pub fn has_read_only(&self) -> bool {
+        self.location_kinds.values().any(|role| role.read_only)
+    }
+
+    /// Returns true if counts are refused at a location.
+    #[must_use]
+    pub fn is_read_only(&self, location: &str) -> bool {
+        self.location_kinds.get(location).is_some_and(|role| role.read_only)
+    }
+
     /// The shortfall without backorders.
     #[must_use]
     pub fn oversold(&self) -> i64 {
@@ -176,14 +201,14 @@ pub struct SkuFilters {
     /// SKUs of which more was sold than is there, at the location if one is given.
     #[serde(default)]
     pub shortfall: bool,
-    /// SKUs in one condition, whatever the location: `out` (nothing is available), `low` (something is available, but at
+    /// SKUs in one condition, whatever the location: `out` (nothing is sellable), `low` (something is sellable, but at
     /// most its `low_at`, or for under 14 days), `oversold` (it has a shortfall beyond backorders) or `unlinked` (it has no listing, and is in no
     /// kit).
     #[param(value_type = Option<String>)]
     pub only: Option<OpenEnum<StockCondition>>,
     /// Words that must all be in the SKU, its name or its barcode, in any letter case.
     pub search: Option<String>,
-    /// The order: `sku` (the default), `name`, `quantity` (available units, at the location if one is given), `sales` (a
+    /// The order: `sku` (the default), `name`, `quantity` (sellable units, or those available at the location), `sales` (a
     /// day) or `days` (of stock left). With `-` before it, the highest comes first.
     pub sort: Option<String>,
     /// Archived SKUs too. Those with a shortfall are listed with `shortfall` or `only=oversold` in any case.

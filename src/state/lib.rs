@@ -28,6 +28,7 @@
 //! | `facts` | the rules for events that channels report |
 //! | [`order`] | orders, merged from those events |
 //! | [`stock`] | the stock of a SKU; requests, reservations, quotas, kits and pre-orders |
+//! | [`locations`] | kinds of locations, and the read-only ones that mirror another system |
 //! | [`skus`] | names and barcodes, renames and merges, the search |
 //! | [`changes`] | imports, receipts, mappings and policies with their undo; feeds |
 //! | [`channel`] | channels: definition, capabilities, connection, closing and removal |
@@ -65,6 +66,7 @@ pub mod ledger;
 pub mod limits;
 pub mod links;
 pub mod listing;
+pub mod locations;
 pub mod machine;
 pub mod notices;
 pub mod order;

@@ -84,6 +84,12 @@ pub const BOOKS_MAX: usize = 256;
 pub const DEMAND_HALF_LIFE_MS: Millis = HOUR_MS;
 /// Locations in the order in which reservations draw from them.
 pub const LOCATIONS_MAX: usize = 1_000;
+/// Age of its last reading at which a read-only location is no longer offered.
+pub const MIRROR_OUTDATED_MS: Millis = HOUR_MS;
+/// Orders that may wait to be fetched before no further number that a copy names is asked for.
+pub const GUESSED_RELOADS_MAX: usize = 1_000;
+/// Age of a copy up to which its number is asked for.
+pub const GUESSED_WITHIN_MS: Millis = 14 * DAY_MS;
 /// Locations that one channel or place sells from.
 pub const SUM_LOCATIONS_MAX: usize = 32;
 /// Order lines that one command moves to another location. The rest follows with the next ticks.

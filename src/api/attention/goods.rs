@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use state::Data;
 use state::changes::StockFeed;
+use state::limits::MIRROR_OUTDATED_MS;
 
 use super::findings::Findings;
 use super::items::{named, product};
@@ -20,6 +21,18 @@ pub(super) fn list(found: &mut Findings, data: &Data) {
     }
     unfinished_changes(found, data);
     levels(found, data);
+    for (location, mirror) in data.location_kinds.mirrors.iter().filter(|(_, of)| of.is_outdated) {
+        let shops: Vec<_> = data.shops_at(location).map(String::as_str).collect();
+        if !shops.is_empty() {
+            let condition = Condition::location_outdated(named(location), shops.join(", "));
+            found.add(
+                condition
+                    .keyed(location)
+                    .location(location)
+                    .since(mirror.read_at + MIRROR_OUTDATED_MS),
+            );
+        }
+    }
 }
 
 fn feed(found: &mut Findings, name: &str, feed: &StockFeed) {
@@ -64,13 +77,15 @@ struct UnsoldStock<'a> {
 }
 
 /// Lists the levels that need a count. Also lists the locations that no shop sells from, except those that a person has
-/// entered besides the first.
+/// entered besides the first or given a kind, and the read-only ones.
 fn levels(found: &mut Findings, data: &Data) {
     let shops = data.channels.values().filter(|channel| !channel.definition.shows_on_hand());
     let sold = shops.flat_map(state::channel::Channel::locations);
     let mut known: BTreeSet<&str> = sold.map(String::as_str).collect();
     let has_shops = !known.is_empty();
     known.extend(data.locations.iter().skip(1).map(String::as_str));
+    let kinds = &data.location_kinds;
+    known.extend(kinds.stated.keys().chain(kinds.mirrors.keys()).map(String::as_str));
     let mut unsold = BTreeMap::<state::Id, UnsoldStock<'_>>::new();
     for (sku, stock) in data.stock.iter() {
         for (location, level) in stock.levels.iter() {

@@ -15,8 +15,10 @@ use state::skus::SkuPosition;
 
 use super::extract::Json;
 use crate::Problem;
+use crate::stock::location_kinds;
 use base::clock::{now_ms, rfc3339};
 use model::cluster::Confirmation;
+use model::locations::LocationType;
 use model::movements::{BookedBy, MovementDetails};
 use model::stock::{AsOf, ListingDetails, StockDetails, UnitsByKind};
 use node::leader::poisson::float;
@@ -140,6 +142,8 @@ pub(crate) fn stock(data: &Data, index: u64, sku: &str) -> Option<StockDetails> 
     let overlap = data.overlap(sku);
     let (stock, former) = (data.stock.get(sku)?, data.names.renames.former(sku));
     let Description { name, barcode, picture } = data.description(sku);
+    let roles = locations.keys().map(|at| (at.clone(), location_kinds::role(data, at)));
+    let location_kinds = roles.filter(|(_, role)| role.kind != LocationType::Own).collect();
     Some(StockDetails {
         sku: sku.into(),
         name,
@@ -151,6 +155,8 @@ pub(crate) fn stock(data: &Data, index: u64, sku: &str) -> Option<StockDetails> 
         is_kit: data.kits.components(sku).is_some(),
         in_kits: data.kits.containing(sku).into_iter().take(KITS_OF_SKU_MAX).collect(),
         sales_per_day: Some(rounded(data.daily_sales(sku, stock), 1e6)),
+        sellable: Some(data.available_of(sku, stock, None)),
+        location_kinds,
         days_left: data.days_left(sku, stock, None).map(|days| rounded(days, 1e3)),
         total,
         locations,

@@ -66,7 +66,7 @@ impl Locations {
         query: &LocationQuery,
         reading: &mut Reading,
     ) -> Result<Self, Problem> {
-        let usual = crate::stock::locations::usual(data).to_string();
+        let usual = data.default_location().to_string();
         let known = crate::stock::locations::known(data);
         let mut locations = Self { usual, known, named: BTreeMap::new(), new: Vec::new() };
         let wrong = |why: String| Problem::unprocessable("invalid", why);

@@ -282,6 +282,10 @@ impl LevelPlan<'_> {
             reading.unread.extend(is_unknown.then_some(sku));
             return Ok(());
         };
+        if self.data.check_writable(&location).is_err() {
+            reading.leave_out(row.line, "of read-only locations");
+            return Ok(());
+        }
         let at = row.counted_at.map(checked_time).transpose()?.or(self.counted_at);
         // A warehouse may still count SKUs apart that were merged.
         let is_other_name = reading.shop.is_none()

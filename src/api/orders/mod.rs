@@ -297,6 +297,11 @@ pub(super) fn summary(data: &Data, place: &OrderPlace, order: &Order) -> OrderSu
         }
         _ => None,
     };
+    let fulfilled = order.fulfilled_by.as_ref().map(|channel| {
+        format!(
+            "{channel} ships its original from its own warehouse, so it takes none of your stock"
+        )
+    });
     OrderSummary {
         channel: channel.to_string(),
         order: id.to_string(),
@@ -308,7 +313,7 @@ pub(super) fn summary(data: &Data, place: &OrderPlace, order: &Order) -> OrderSu
         products: products.collect(),
         skus: skus.into_keys().map(Into::into).collect(),
         same_sale: order.same_sale.iter().map(name).collect(),
-        note: waits(order).or(note.map(Into::into)),
+        note: waits(order).or(fulfilled).or(note.map(Into::into)),
     }
 }
 

@@ -48,9 +48,8 @@ pub(crate) async fn put(
 
 /// The locations that have a level, or that a person or a channel names.
 pub(crate) fn known(data: &Data) -> BTreeSet<String> {
-    let named = data.channels.values().flat_map(Channel::locations).chain(&data.locations);
     let stocked = data.stock.iter().flat_map(|(_, stock)| stock.levels.keys());
-    let mut known: BTreeSet<String> = named.cloned().chain([usual(data).into()]).collect();
+    let mut known: BTreeSet<String> = named(data).collect();
     for location in stocked {
         if !known.contains(location.as_str()) {
             known.insert(location.into());
@@ -60,9 +59,11 @@ pub(crate) fn known(data: &Data) -> BTreeSet<String> {
     known
 }
 
-/// The location of stock for which nobody names one.
-pub(crate) fn usual(data: &Data) -> &str {
-    data.locations.first().map_or("main", String::as_str)
+/// The locations that a person or a channel names. A name may come twice.
+pub(crate) fn named(data: &Data) -> impl Iterator<Item = String> {
+    let sold = data.channels.values().flat_map(Channel::locations);
+    let named = sold.chain(&data.locations).chain(data.location_kinds.names()).cloned();
+    named.chain([data.default_location().into()]).filter(|name| !name.is_empty())
 }
 
 /// Refuses a `sells_from` that names a location twice, or one that the ledger does not know.

@@ -3,6 +3,7 @@
 pub(crate) mod days;
 pub(crate) mod export;
 pub(crate) mod lifecycle;
+pub(crate) mod location_kinds;
 pub(crate) mod locations;
 pub(crate) mod movements;
 pub(crate) mod past;
@@ -31,11 +32,11 @@ use node::replica::history::History;
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: get, list, movements, days::get, reorder::list, export::reorder::export, shortfalls::list,
-        preorders::list, locations::get, export::export, export::channel::export, skus::get,
+        preorders::list, locations::get, location_kinds::list, export::export, export::channel::export, skus::get,
         lifecycle::kits, reservations::get, reservations::list;
     Write: movements::post, reservations::post, reservations::confirm, reservations::release,
         reservations::extend, skus::put, lifecycle::rename, lifecycle::merge, lifecycle::archive,
-        lifecycle::unarchive, locations::put;
+        lifecycle::unarchive, locations::put, location_kinds::put;
 };
 
 /// SKUs that are examined beyond their name for one page. A search among a million continues with the cursor.

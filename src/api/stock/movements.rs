@@ -77,6 +77,8 @@ pub(crate) async fn post(
         if let Some((sku, location)) = count.filter(|_| result.outcome == MovementStatus::Applied) {
             result.open_orders =
                 orders::counted(admin.read().state(), &sku, &location, &mut budget);
+            result.warning =
+                super::location_kinds::count_warning(admin.read().state().data(), &location);
         }
     }
     Ok((status, Json(MovementResults { results, index })).into_response())
@@ -169,5 +171,5 @@ fn result(id: String, outcome: MovementOutcome) -> MovementResult {
         }
         MovementOutcome::Rejected(why) => (MovementStatus::Rejected, Some(why)),
     };
-    MovementResult { id, outcome: word.into(), why, open_orders: None }
+    MovementResult { id, outcome: word.into(), why, open_orders: None, warning: None }
 }

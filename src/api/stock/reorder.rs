@@ -90,10 +90,10 @@ impl Forecast {
     }
 
     fn need<'a>(&self, data: &Data, sku: &'a Id, stock: &'a Stock) -> Option<Need<'a>> {
-        let incoming =
-            stock.levels.values().map(|level| level.incoming()).fold(0, i64::saturating_add);
+        let levels = stock.levels.iter().filter(|(at, _)| data.counts_at(sku, stock, at));
+        let incoming = levels.map(|(_, level)| level.incoming()).fold(0, i64::saturating_add);
         let (units, sales) =
-            (stock.available().saturating_add(incoming), data.daily_sales(sku, stock));
+            (data.sellable(sku, stock).saturating_add(incoming), data.daily_sales(sku, stock));
         let demand = sales.saturating_mul(self.days.into()).saturating_add(999_999) / 1_000_000;
         let wanted =
             demand.max(stock.margins.get().low_at.map_or(0, |low_at| low_at.saturating_add(1)));
@@ -123,12 +123,13 @@ impl Forecast {
         let runs_out =
             left_ms.and_then(|left_ms| self.calendar.day(self.now.saturating_add(left_ms)));
         let (texts, has_several) = (stock.texts(), stock.levels.len() > 1);
-        let levels = stock.levels.iter().filter(|_| has_several);
+        let levels =
+            stock.levels.iter().filter(|(at, _)| has_several && data.counts_at(sku, stock, at));
         ReorderLine {
             sku: sku.to_string(),
             name: texts.name.known(),
             picture: texts.picture.known(),
-            available: stock.available(),
+            available: data.sellable(sku, stock),
             locations: levels.map(|(at, level)| (at.to_string(), level.available())).collect(),
             preordered: data.preordered(sku, stock).into_values().sum(),
             incoming,

@@ -19,9 +19,7 @@ const LOW_DAYS: i64 = 14_000;
 fn holds(condition: StockCondition, data: &Data, sku: &str) -> bool {
     let Some(stock) = data.stock.get(sku) else { return false };
     let of_kit = || data.kits.components(sku).and_then(|_| view::quantities(data, sku));
-    let available = || {
-        of_kit().map_or_else(|| stock.available(), |all| all.values().map(|at| at.available).sum())
-    };
+    let available = || data.available_of(sku, stock, None);
     match condition {
         StockCondition::Out => available() <= 0 && !data.takes_no_stock(sku),
         StockCondition::Low => {

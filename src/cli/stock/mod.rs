@@ -1,6 +1,7 @@
 //! `stockraft stock …`
 
 pub(crate) mod export;
+pub(crate) mod locations;
 pub(crate) mod reorder;
 pub(crate) mod reservation;
 pub(crate) mod sku;
@@ -74,6 +75,11 @@ pub(super) enum StockCommand {
     #[command(after_help = "Example:\n  stockraft stock reorder --limit 10\n  \
         stockraft stock reorder --days 60 --export po.csv")]
     Reorder(reorder::ReorderArgs),
+    /// Lists the locations, and sets whose stock one has: your own, a supplier's, or goods that are not for sale.
+    #[command(
+        after_help = "Example:\n  stockraft stock locations\n  stockraft stock locations damaged --kind not_for_sale"
+    )]
+    Locations(locations::LocationsArgs),
     /// Books received goods: of one SKU, which is created if it is new, or those of a file.
     #[command(after_help = "Example:\n  stockraft stock receive MUG-01 100 --reference PO-7\n  \
         stockraft stock receive --file po.csv --reference PO-101\n\nsku,expected,arrived\nMUG-01,24,24\nTEE-M,50,20")]
@@ -299,7 +305,9 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
         StockCommand::Get { sku, at, target } => {
             let query = StockQuery { at, ..StockQuery::default() };
             let stock = ask(&target, ApiCall::get(&["v1", "stock", &sku]).query(&query)).await?;
-            show(&target, &stock, |stock| levels(std::slice::from_ref(stock)));
+            show(&target, &stock, |stock| {
+                [levels(std::slice::from_ref(stock)), locations::of_sku(stock)].concat()
+            });
         }
         StockCommand::Explain { channel, sku, listing, target } => {
             let call =
@@ -319,6 +327,7 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
             by_day(&target, &sku, days, time_zone).await?;
         }
         StockCommand::Reorder(args) => reorder::run(args).await?,
+        StockCommand::Locations(args) => locations::run(args).await?,
         StockCommand::Receive(args) => Box::pin(receive(*args)).await?,
         StockCommand::Receipt { reference: None, target } => {
             let all = ask_all::<ReceiptSummary>(&target, ApiCall::get(&["v1", "receipts"])).await?;
@@ -414,7 +423,8 @@ async fn book(target: &NodeAddress, movement: MovementInput) -> Result<(), Comma
     let request = MovementsRequest { movements: vec![movement], atomic: false };
     let call = ApiCall::post(&["v1", "movements"]).body(&request);
     let answer = ask::<MovementResults>(target, call).await?;
-    let Some(MovementResult { outcome, why, open_orders, .. }) = answer.results.first() else {
+    let Some(MovementResult { outcome, why, open_orders, warning, .. }) = answer.results.first()
+    else {
         let why =
             format!("the node's answer has no result: send the movement again with --id {id}");
         return Err(CommandError::Operation(why));
@@ -423,6 +433,9 @@ async fn book(target: &NodeAddress, movement: MovementInput) -> Result<(), Comma
         [vec![], vec![super::order::counted(&sku, open)], vec![super::order::COUNTED_ADVICE.into()]]
     });
     show(target, &answer, |_| std::iter::once(vec![cell(outcome), id]).chain(orders).collect());
+    if let Some(warning) = warning {
+        say_error(&cell(warning));
+    }
     match outcome.known() {
         Some(MovementStatus::Applied | MovementStatus::Duplicate) => Ok(()),
         Some(MovementStatus::Conflict | MovementStatus::Rejected) | None => {

@@ -1,7 +1,8 @@
 //! A seller's listings: all by the Reports API, version 2021-06-30, with one report for each marketplace, and single ones
 //! by the Listings Items API. Reports have rate limits of their own.
 //!
-//! A SKU that is listed in several marketplaces is one listing, that of the first of them in the config.
+//! A SKU that is listed in several marketplaces is one listing, that of the first of them in the config in which the seller
+//! ships it. Amazon fulfils the listing only if it does so in all of them.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use state::Key;
-use state::links::catalogue::Product;
+use state::links::catalogue::{Product, Tracking};
 
 use super::orders::AmazonOrders;
 use super::quantities::{ITEMS, complaint};
@@ -31,8 +32,43 @@ const DOCUMENTS: &str = "/reports/2021-06-30/documents";
 pub(super) struct AmazonCatalogue {
     settings: AmazonSettings,
     reader: ReportReader,
-    /// The first marketplace of each SKU that was read, by its hash; `None` if this client began no reading.
-    seen: Mutex<Option<BTreeMap<Key, usize>>>,
+    /// `None` if this client began no reading.
+    seen: Mutex<Option<SeenListings>>,
+}
+
+/// The listings in the reports of several marketplaces so far, by the hash of their SKU.
+#[derive(Default)]
+struct SeenListings {
+    /// The first marketplace in which the seller ships each.
+    own: BTreeMap<Key, usize>,
+    /// Those that Amazon fulfils so far. They wait for the last report.
+    fulfilled: BTreeMap<Key, Product>,
+}
+
+impl SeenListings {
+    /// Returns a product if this marketplace decides on it.
+    fn add(&mut self, product: Product, marketplace: usize) -> Option<Product> {
+        let key = crate::key(product.items.first()?.spec.id.as_bytes());
+        if !is_fulfilled(&product) {
+            self.fulfilled.remove(&key);
+            return (*self.own.entry(key).or_insert(marketplace) == marketplace).then_some(product);
+        } else if !self.own.contains_key(&key) {
+            self.fulfilled.entry(key).or_insert(product);
+        }
+        None
+    }
+}
+
+fn is_fulfilled(product: &Product) -> bool {
+    product.items.iter().any(|item| item.tracking == Some(Tracking::Marketplace))
+}
+
+/// Names the marketplace in a listing's mapping, so that its readings and pushes go there.
+fn in_marketplace(mut product: Product, marketplace: &str) -> Product {
+    for item in &mut product.items {
+        item.spec.settings.insert("marketplace".into(), marketplace.into());
+    }
+    product
 }
 
 impl AmazonCatalogue {
@@ -55,7 +91,7 @@ impl AmazonOrders {
         let seen = || seen.lock();
         let mut cursor: Cursor = read_cursor(page)?;
         if page.is_none() || (settings.marketplaces.len() > 1 && seen().is_none()) {
-            (cursor, *seen()) = (Cursor::default(), Some(BTreeMap::new()));
+            (cursor, *seen()) = (Cursor::default(), Some(SeenListings::default()));
         }
         let Cursor { marketplace: index, step } = cursor;
         let Some(marketplace) = settings.marketplaces.get(index) else {
@@ -65,17 +101,17 @@ impl AmazonOrders {
         let ReportProgress { mut page, next } = reader.advance(&api, &step).await?;
         let mut seen = seen();
         if let Some(seen) = seen.as_mut().filter(|_| settings.marketplaces.len() > 1) {
-            page.products.retain_mut(|product| {
-                self.set_marketplace(product, marketplace);
-                product.items.iter().all(|item| {
-                    *seen.entry(crate::key(item.spec.id.as_bytes())).or_insert(index) == index
-                })
-            });
+            let products = std::mem::take(&mut page.products).into_iter();
+            let named =
+                |product| if index == 0 { product } else { in_marketplace(product, marketplace) };
+            page.products =
+                products.filter_map(|product| seen.add(named(product), index)).collect();
         }
         let following = Cursor { marketplace: index + 1, step: ReportStep::Request };
         let following = Some(following).filter(|_| index + 1 < settings.marketplaces.len());
         let next = next.map(|step| Cursor { marketplace: index, step }).or(following);
-        seen.take_if(|_| next.is_none());
+        let ended = seen.take_if(|_| next.is_none());
+        page.products.extend(ended.into_iter().flat_map(|seen| seen.fulfilled.into_values()));
         Ok(with_cursor(page, next))
     }
 
@@ -105,17 +141,22 @@ impl AmazonOrders {
         let mut page = listings(&body).map_err(ApiError::Unreadable)?;
         let following = (index + 1 < settings.marketplaces.len()).then_some((index + 1, None));
         let next = page.next.take().map(|token| (index, Some(token))).or(following);
-        // An earlier marketplace may have the same SKUs, which only a look-up tells.
-        let further = if index == 0 { Vec::new() } else { std::mem::take(&mut page.products) };
-        let items = further.iter().flat_map(|product| &product.items);
-        let outlines = items.map(|item| ProductOutline::of_listing(&item.spec.id)).collect();
+        // Another marketplace may decide on the same SKUs, which only a look-up tells.
+        let is_open = |product: &mut Product| {
+            index > 0 || settings.marketplaces.len() > 1 && is_fulfilled(product)
+        };
+        let outline = |product: Product| {
+            let outline = ProductOutline::of_listing(&product.items.first()?.spec.id);
+            Some(ProductOutline { is_fulfilled: Some(is_fulfilled(&product)), ..outline })
+        };
+        let outlines = page.products.extract_if(.., is_open).filter_map(outline).collect();
         Ok(ChangedProducts { outlines, ..with_cursor(page, next).into() })
     }
 
     /// One listing by its seller SKU. It is deleted if no marketplace has it.
     pub(crate) async fn listing(&self, sku: &str) -> Result<LookedUp, ApiError> {
         let settings = &self.catalogue.settings;
-        let mut missing = LookedUp::Unknown;
+        let (mut missing, mut fulfilled) = (LookedUp::Unknown, None);
         for marketplace in settings.marketplaces.iter().filter(|_| is_id(sku)) {
             let call = || {
                 let call = ApiCall::get(ITEMS).segment(&settings.seller_id).segment(sku);
@@ -127,21 +168,18 @@ impl AmazonOrders {
                 (400 | 404, Some(_)) => return Ok(LookedUp::Unknown),
                 _ => {
                     let mut product = listing(&answer.success()?).map_err(ApiError::Unreadable)?;
-                    self.set_marketplace(&mut product, marketplace);
-                    return Ok(LookedUp::Found(product));
+                    // The mapping may still name another marketplace, in which Amazon fulfils it by now.
+                    if settings.marketplaces.len() > 1 {
+                        product = in_marketplace(product, marketplace);
+                    }
+                    if !is_fulfilled(&product) {
+                        return Ok(LookedUp::Found(product));
+                    }
+                    fulfilled.get_or_insert(product);
                 }
             }
         }
-        Ok(missing)
-    }
-
-    /// Names the marketplace in a listing's mapping, unless pushes go there anyway.
-    fn set_marketplace(&self, product: &mut Product, marketplace: &String) {
-        if self.catalogue.settings.marketplaces.first() != Some(marketplace) {
-            for item in &mut product.items {
-                item.spec.settings.insert("marketplace".into(), marketplace.clone());
-            }
-        }
+        Ok(fulfilled.map_or(missing, LookedUp::Found))
     }
 }
 

@@ -14,7 +14,8 @@ use crate::settings::{CallLimits, ChannelSettings};
 
 const PARTICIPATIONS: &str = "/sellers/v1/marketplaceParticipations";
 const MARKETPLACES: &str = "api.marketplaces";
-/// The largest marketplaces of the regions. They come first, because a SKU in several is the listing of the first.
+/// The largest marketplaces of the regions. They come first, because a SKU in several is the listing of the first in
+/// which the seller ships it.
 const LARGEST: [&str; 3] = ["www.amazon.com", "www.amazon.de", "www.amazon.co.jp"];
 const WRONG_CLIENT: &str = "Copy the client identifier and the client secret from the application's LWA credentials. \
     A secret ends after 180 days";
@@ -24,7 +25,7 @@ pub(crate) const GUIDE: KindGuide = KindGuide {
     steps: &[
         "In Seller Central, under Apps and Services, Develop Apps, register as a private developer.",
         "Add an application of the SP API with the roles Product Listing, Inventory and Order Tracking, and Selling \
-         Partner Insights. Copy its LWA credentials.",
+         Partner Insights. With FBA, add Amazon Fulfillment. Copy its LWA credentials.",
         "Choose Authorize on the application, and copy the refresh token.",
         "Copy the merchant token from Settings, Account Info.",
         "The client secret ends after 180 days. With the further setting credential_ends=DAY, its end is announced 14 days before.",

@@ -1,5 +1,5 @@
 //! Amazon's Selling Partner API. `orders` reads orders. `quantities` sets quantities by single calls, and `feed` many
-//! at once. `catalogue` reads listings. `connect` checks a new channel, and `subscriptions` keeps its notifications
+//! at once. `catalogue` reads listings, and `fba` the stock at Amazon. `connect` checks a new channel, and `subscriptions` keeps its notifications
 //! coming.
 
 pub mod orders;
@@ -7,6 +7,7 @@ pub mod quantities;
 
 mod catalogue;
 mod connect;
+mod fba;
 mod feed;
 pub mod parser;
 mod places;

@@ -16,7 +16,8 @@ pub(crate) const PAGE: usize = 100;
 /// A seller's orders.
 pub struct AmazonOrders {
     pub(super) account: Account,
-    marketplaces: String,
+    /// Their ids, with commas between them.
+    pub(super) marketplaces: String,
     pub(super) catalogue: AmazonCatalogue,
 }
 

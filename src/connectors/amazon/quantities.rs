@@ -166,6 +166,11 @@ impl AmazonClient {
         place.settings.get("marketplace").unwrap_or(&self.marketplace)
     }
 
+    /// The key of a listing among those that were read. A SKU may have a row for each marketplace.
+    fn key(&self, place: &OfferAddress) -> (String, String) {
+        (self.marketplace(place).into(), place.listing.clone())
+    }
+
     fn patch_gap(&self) -> Duration {
         *self.patch_gap.lock()
     }
@@ -229,19 +234,19 @@ impl AmazonClient {
             items.extend(found);
         }
         let listing = |row: &QuantityRow| {
-            let listing = judge(row, items.get(&row.place.listing))?;
+            let listing = judge(row, items.get(&self.key(&row.place)))?;
             Ok(SettableListing { shown: self.corrected(&row.place, listing.shown), ..listing })
         };
         Ok(rows.iter().map(listing).collect())
     }
 
-    /// Amazon's data of listings in one marketplace, by seller SKU. A SKU that cannot be part of a list is requested
+    /// Amazon's data of listings in one marketplace, by [key](Self::key). A SKU that cannot be part of a list is requested
     /// separately, and so is a single one. So is one that the search leaves out: its index may lack a listing that exists.
     async fn items(
         &self,
         places: &[&OfferAddress],
         data: &str,
-    ) -> Result<BTreeMap<String, Item>, PushError> {
+    ) -> Result<BTreeMap<(String, String), Item>, PushError> {
         if places.iter().any(|place| !is_id(&place.listing)) {
             return Err(PushError::Suspect(NO_ID.into()));
         }
@@ -268,9 +273,11 @@ impl AmazonClient {
             let body = taken(self.asked(call).await?)?;
             let found: Found = read(&body)?;
             let asked = found.items.into_iter().filter(|item| skus.contains(&item.sku.as_str()));
-            items.extend(asked.map(|item| (item.sku.clone(), item)));
+            items.extend(
+                asked.map(|item| ((self.marketplace(first).to_string(), item.sku.clone()), item)),
+            );
         }
-        single.extend(listed.into_iter().filter(|place| !items.contains_key(&place.listing)));
+        single.extend(listed.into_iter().filter(|place| !items.contains_key(&self.key(place))));
         for place in single {
             let call = || {
                 let call = ApiCall::get(ITEMS).segment(&self.seller_id).segment(&place.listing);
@@ -281,7 +288,7 @@ impl AmazonClient {
                 continue;
             }
             let item: Item = read(&taken(answer)?)?;
-            items.insert(place.listing.clone(), item);
+            items.insert(self.key(place), item);
         }
         Ok(items)
     }
@@ -361,7 +368,7 @@ impl QuantityApi for AmazonClient {
             items.extend(self.items(part, SHOWN).await?);
         }
         let shown = places.iter().map(|place| {
-            let item: Option<&Item> = items.get(&place.listing);
+            let item: Option<&Item> = items.get(&self.key(place));
             let shown = item.map(|item| item.shown(&place.location)).transpose()?;
             Ok(shown.map(|shown| self.corrected(place, shown)))
         });

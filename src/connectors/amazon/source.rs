@@ -9,6 +9,7 @@ use super::parser::poll;
 use crate::OrderSource;
 use crate::api::ApiError;
 use crate::connect::{Subscribing, Subscriptions};
+use crate::managed::ManagedStock;
 use crate::places::ListedPlace;
 use crate::settings::ChannelConfig;
 use crate::source::{parsed_order, within};
@@ -51,5 +52,9 @@ impl OrderSource for AmazonSource {
 
     async fn places(&self) -> Result<Vec<ListedPlace>, ApiError> {
         self.0.places().await
+    }
+
+    fn managed_stock(&self) -> Option<&dyn ManagedStock> {
+        Some(&self.0)
     }
 }

@@ -5,6 +5,7 @@ pub(crate) mod common;
 mod conformance;
 mod json;
 mod listings;
+mod managed;
 mod odoo_and_generic;
 mod order_ends;
 pub(crate) mod payloads;

@@ -182,6 +182,7 @@ pub(crate) fn assert_sound(understood: &Understood) {
             }
             Fact::Dead { reason, .. } => assert!(reason.starts_with("odd_line: "), "{reason}"),
             Fact::Erase(_) => {}
+            Fact::Mirror(state::locations::MirrorFact::Fulfilled(order)) => assert!(is_name(order)),
             Fact::Places(places) => {
                 let is_place = |(id, place): &(String, String)| is_name(id) && is_name(place);
                 assert!(!places.is_empty() && places.iter().all(is_place), "{fact:?}");

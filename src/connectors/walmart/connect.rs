@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 
 use super::WalmartSettings;
 use super::orders::WalmartOrders;
-use super::places::THIRD_PARTY;
+use super::places::{ShipNode, ship_nodes};
 use crate::api::{ApiCall, ApiError, quoted};
 use crate::connect::{AskedKey, Examination, Examined, KeyNeed, KindGuide};
 use crate::settings::CallLimits;
@@ -140,10 +140,12 @@ async fn locate(
     given: Option<&str>,
     partner: &str,
 ) {
-    match seller.places().await {
-        Ok(mut nodes) => {
-            nodes.retain(|node| node.is_active != Some(false) && !node.name.ends_with(THIRD_PARTY));
-            if given.is_some() || nodes.len() > 1 {
+    match ship_nodes(&seller.seller).await {
+        Ok(all) => {
+            let has_others = all.len() > 1;
+            let nodes: Vec<_> =
+                all.into_iter().filter(ShipNode::is_own).map(|node| node.place).collect();
+            if given.is_some() || has_others && !nodes.is_empty() {
                 let usual = nodes.iter().find(|node| node.id == partner).or(nodes.first());
                 let own = given.map(String::from).or_else(|| usual.map(|node| node.id.clone()));
                 exam.choose_place(nodes, own.as_deref());

@@ -8,7 +8,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::FeedType;
-use super::quantities::{INVENTORIES, NO_NODE, Stock, WalmartClient, complaint, each, taken};
+use super::quantities::{
+    INVENTORIES, NO_NODE, NodeStock, Stock, WalmartClient, complaint, each, taken,
+};
 use crate::api::{ApiCall, gate};
 use crate::compared::unset;
 use crate::lagging::ReadStock;
@@ -106,13 +108,12 @@ impl WalmartClient {
         rows: &[QuantityRow],
     ) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
         let mut outcomes: Vec<Option<RowOutcome>> = Vec::with_capacity(rows.len());
-        let mut nodes = BTreeMap::<&str, Vec<SentRow<'_>>>::new();
+        let mut nodes = BTreeMap::<String, Vec<SentRow<'_>>>::new();
         let mut known = BTreeSet::new();
         let before = self.before_all(rows).await?;
         for (index, (row, before)) in rows.iter().zip(before).enumerate() {
-            let node = row.place.location.as_str();
-            let before = match before {
-                _ if node.is_empty() && self.feed_type == FeedType::MpInventory => {
+            let NodeStock { read: before, node } = match before {
+                _ if row.place.location.is_empty() && self.feed_type == FeedType::MpInventory => {
                     outcomes.push(Some(RowOutcome::Failed(NO_NODE.into())));
                     continue;
                 }
@@ -120,7 +121,7 @@ impl WalmartClient {
                     outcomes.push(Some(outcome));
                     continue;
                 }
-                Ok(before) if before.shown != row.from => {
+                Ok(before) if before.read.shown != row.from => {
                     outcomes.push(Some(RowOutcome::Stale));
                     continue;
                 }
@@ -135,7 +136,7 @@ impl WalmartClient {
             };
             let amount = row.quantity.max(0).saturating_add(before.reserved);
             outcomes.push(None);
-            let node = if self.feed_type == FeedType::Inventory { node } else { "" };
+            let node = if self.feed_type == FeedType::Inventory { node } else { String::new() };
             nodes.entry(node).or_default().push(SentRow { index, row, before, amount });
         }
         let (mut wait, mut made) = (Duration::ZERO, false);
@@ -145,7 +146,7 @@ impl WalmartClient {
             if part.is_empty() {
                 continue;
             }
-            let items = match self.submit(node, &part).await {
+            let items = match self.submit(&node, &part).await {
                 Ok(items) => items,
                 Err(error) if !made => return Err(error),
                 // The rows of earlier feeds have their results, and these are unchanged.
@@ -175,16 +176,24 @@ impl WalmartClient {
     async fn before_all(
         &self,
         rows: &[QuantityRow],
-    ) -> Result<Vec<Result<ReadStock, RowOutcome>>, PushError> {
+    ) -> Result<Vec<Result<NodeStock, RowOutcome>>, PushError> {
         let stocks = self.listed(rows).await?;
+        let types = self.node_types().await?;
         let (mut all, mut is_down) = (Vec::with_capacity(rows.len()), false);
         for QuantityRow { place, .. } in rows {
-            let before = match (self.obstacle(place).await?, stocks.get(&place.listing)) {
+            // Such a listing is read at the default node, and the list does not say which that is.
+            let is_default = !self.adds_reserved && types.has_several && place.location.is_empty();
+            let listed = stocks.get(&place.listing).filter(|_| !is_default);
+            let before = match (self.obstacle(place).await?, listed) {
                 (Some(why), _) => Err(why),
-                (None, Some(stock)) => stock.at(&place.location).map(|read| {
-                    let all = ReadStock::plain(read.shown.saturating_add(read.reserved));
-                    self.recent.correct(place, if self.adds_reserved { read } else { all })
-                }),
+                (None, Some(stock)) => {
+                    stock.at(&place.location, &types).map(|NodeStock { read, node }| {
+                        let all = ReadStock::plain(read.shown.saturating_add(read.reserved));
+                        let read =
+                            self.recent.correct(place, if self.adds_reserved { read } else { all });
+                        NodeStock { read, node }
+                    })
+                }
                 (None, None) if is_down => {
                     all.push(Err(RowOutcome::Refused));
                     continue;

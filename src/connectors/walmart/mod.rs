@@ -1,5 +1,5 @@
 //! Walmart's marketplace. `orders` reads orders. `quantities` sets quantities by single calls, and `feed` many at once.
-//! `catalogue` reads items. `connect` checks a new seller, and `subscriptions` keeps its webhooks.
+//! `catalogue` reads items, and `managed` the stock at WFS and third parties. `connect` checks a new seller, and `subscriptions` keeps its webhooks.
 
 pub mod orders;
 pub mod quantities;
@@ -7,6 +7,7 @@ pub mod quantities;
 mod catalogue;
 mod connect;
 mod feed;
+mod managed;
 pub mod parser;
 mod places;
 mod source;

@@ -25,7 +25,7 @@ const SPAN_MS_MIN: u64 = 60_000;
 
 /// A seller's orders.
 pub struct WalmartOrders {
-    seller: Account,
+    pub(super) seller: Account,
     pub(super) base_url: String,
     pub(super) reader: ReportReader,
 }

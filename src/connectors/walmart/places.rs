@@ -14,73 +14,95 @@ use crate::outcome::PushError;
 use crate::places::{ListedPlace, listed, text};
 
 const PATH: &str = "/v3/settings/shipping/shipnodes";
-/// The end of the name of a ship node that the seller does not run.
-pub(super) const THIRD_PARTY: &str = " (third party: cannot be synced)";
 /// How long the types of the ship nodes count as known.
 const KEEP: Duration = Duration::from_secs(3_600);
+
+/// Who runs a ship node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum NodeRunner {
+    Seller,
+    ThirdParty,
+    Walmart,
+}
+
+pub(super) struct ShipNode {
+    pub(super) place: ListedPlace,
+    pub(super) runner: NodeRunner,
+}
+
+impl ShipNode {
+    /// Returns true if the seller runs it, and has not switched it off.
+    pub(super) fn is_own(&self) -> bool {
+        self.runner == NodeRunner::Seller && self.place.is_active != Some(false)
+    }
+}
+
+/// All ship nodes, also those that are switched off. The seller's own are `PHYSICAL` or `VIRTUAL`.
+pub(super) async fn ship_nodes(seller: &Account) -> Result<Vec<ShipNode>, ApiError> {
+    let body = seller.send(|| ApiCall::get(PATH)).await?.success()?;
+    let answer: Option<Value> = serde_json::from_slice(&body).ok();
+    listed(answer.as_ref(), |node| {
+        let runner = match text(node, "nodeType").unwrap_or_default().to_ascii_uppercase() {
+            kind if kind.starts_with("3PL") => NodeRunner::ThirdParty,
+            kind if kind.starts_with("WFS") => NodeRunner::Walmart,
+            _ => NodeRunner::Seller,
+        };
+        let note = if runner == NodeRunner::Seller { "" } else { " (third party: read-only)" };
+        let place = ListedPlace {
+            id: text(node, "shipNode")?,
+            name: text(node, "shipNodeName").unwrap_or_default() + note,
+            is_active: text(node, "status").map(|status| status == "ACTIVE"),
+        };
+        Some(ShipNode { place, runner })
+    })
+}
 
 impl WalmartOrders {
     /// All ship nodes, also those that are switched off.
     pub async fn places(&self) -> Result<Vec<ListedPlace>, ApiError> {
-        let body = self.send(|| ApiCall::get(PATH)).await?.success()?;
-        let answer: Option<Value> = serde_json::from_slice(&body).ok();
-        listed(answer.as_ref(), |place| {
-            let name = text(place, "shipNodeName").unwrap_or_default();
-            let note = if is_third_party(place) { THIRD_PARTY } else { "" };
-            Some(ListedPlace {
-                id: text(place, "shipNode")?,
-                name: name + note,
-                is_active: text(place, "status").map(|status| status == "ACTIVE"),
-            })
-        })
+        Ok(ship_nodes(&self.seller).await?.into_iter().map(|node| node.place).collect())
     }
 }
 
-/// The ship nodes that the seller does not run. Their orders are not the seller's, and are not counted.
+/// The facts about a seller's ship nodes that a push needs.
+#[derive(Clone, Default)]
+pub(super) struct NodeTypes {
+    /// The nodes that the seller does not run. They get no quantity.
+    pub(super) foreign: BTreeSet<String>,
+    /// True if the seller runs several. A call that names none then goes to the default one.
+    pub(super) has_several: bool,
+}
+
+/// The types of the ship nodes, and when they were read.
 #[derive(Default)]
-pub(super) struct ThirdParties(Mutex<Option<ListedNodes>>);
+pub(super) struct KnownNodes(Mutex<Option<(NodeTypes, Instant)>>);
 
-struct ListedNodes {
-    ids: BTreeSet<String>,
-    at: Instant,
-}
-
-impl ThirdParties {
-    /// Returns true if a third party runs this ship node. Without a name, it is the seller's default node.
-    pub(super) async fn run(&self, seller: &Account, node: &str) -> Result<bool, PushError> {
-        if node.is_empty() {
-            return Ok(false);
-        }
+impl KnownNodes {
+    pub(super) async fn types(&self, seller: &Account) -> Result<NodeTypes, PushError> {
         let mut known = self.0.lock().await;
-        if known.as_ref().is_none_or(|known| known.at.elapsed() >= KEEP) {
-            let answer = seller.send(|| ApiCall::get(PATH)).await;
-            let ids = match answer.and_then(crate::api::ApiAnswer::success) {
-                Ok(body) => {
-                    let nodes: Vec<Value> = serde_json::from_slice(&body).unwrap_or_default();
-                    let foreign = nodes.iter().filter(|node| is_third_party(node));
-                    foreign.filter_map(|node| text(node, "shipNode")).collect()
-                }
-                Err(
-                    error @ (ApiError::Limited { .. }
-                    | ApiError::Unavailable { .. }
-                    | ApiError::Unreachable(_)),
-                ) if known.is_none() => {
-                    return Err(error.into());
-                }
-                // A key that may not read the seller's settings can still set quantities.
-                Err(error) => {
-                    tracing::warn!(%error, "the types of Walmart's ship nodes cannot be read");
-                    known.take().map(|known| known.ids).unwrap_or_default()
-                }
-            };
-            *known = Some(ListedNodes { ids, at: Instant::now() });
+        if let Some((types, _)) = known.as_ref().filter(|(_, at)| at.elapsed() < KEEP) {
+            return Ok(types.clone());
         }
-        Ok(known.as_ref().is_some_and(|known| known.ids.contains(node)))
+        let types = match ship_nodes(seller).await {
+            Ok(nodes) => {
+                let foreign = nodes.iter().filter(|node| node.runner != NodeRunner::Seller);
+                NodeTypes {
+                    foreign: foreign.map(|node| node.place.id.clone()).collect(),
+                    has_several: nodes.iter().filter(|node| node.is_own()).count() > 1,
+                }
+            }
+            Err(
+                error @ (ApiError::Limited { .. }
+                | ApiError::Unavailable { .. }
+                | ApiError::Unreachable(_)),
+            ) if known.is_none() => return Err(error.into()),
+            // A key that may not read the seller's settings can still set quantities.
+            Err(error) => {
+                tracing::warn!(%error, "the types of Walmart's ship nodes cannot be read");
+                known.take().map(|(types, _)| types).unwrap_or_default()
+            }
+        };
+        *known = Some((types.clone(), Instant::now()));
+        Ok(types)
     }
-}
-
-/// The seller's own nodes are `PHYSICAL` or `VIRTUAL`.
-fn is_third_party(node: &Value) -> bool {
-    let kind = text(node, "nodeType").unwrap_or_default().to_ascii_uppercase();
-    kind.starts_with("3PL") || kind.starts_with("WFS")
 }

@@ -13,7 +13,7 @@ use base::http::retry_after_ms;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::places::ThirdParties;
+use super::places::{KnownNodes, NodeTypes};
 use super::{FeedType, WalmartSettings, seller};
 use crate::account::Account;
 use crate::api::{ApiAnswer, ApiCall};
@@ -34,8 +34,8 @@ pub(super) const NOT_FOUND: &str = "Walmart knows no such SKU, or has not taken 
      or push it again later";
 pub(super) const NO_NODE: &str = "Walmart has not one ship node for it: set location_id to its ship node, in the channel's api or in \
      the SKU's listing";
-const THIRD_PARTY: &str = "a third party (3PL) or Walmart runs this ship node. Its orders are not counted, so a quantity would put \
-     sold units on sale again. Remove the row with this location_id";
+const THIRD_PARTY: &str = "a third party (3PL) or Walmart runs this ship node. Its stock is a read-only location, and gets no \
+     quantity. Remove the row with this location_id";
 
 /// A client for a seller's stock.
 pub struct WalmartClient {
@@ -45,7 +45,14 @@ pub struct WalmartClient {
     /// How long to wait for a feed.
     pub(super) feeds: FeedPatience,
     pub(super) recent: RecentSettings,
-    third_parties: ThirdParties,
+    nodes: KnownNodes,
+}
+
+/// The stock of a listing, and the ship node at which it was read.
+pub(super) struct NodeStock {
+    pub(super) read: ReadStock,
+    /// The node that a push must name; empty for the default one.
+    pub(super) node: String,
 }
 
 /// Walmart's data of one SKU.
@@ -86,7 +93,7 @@ impl WalmartClient {
             adds_reserved: settings.adds_reserved,
             feeds: FeedPatience::FEED,
             recent: RecentSettings::new(Duration::ZERO),
-            third_parties: ThirdParties::default(),
+            nodes: KnownNodes::default(),
         })
     }
 
@@ -100,14 +107,18 @@ impl WalmartClient {
     async fn put(&self, row: &QuantityRow) -> Result<(RowOutcome, Duration), PushError> {
         let failed = |why: &str| Ok((RowOutcome::Failed(why.into()), Duration::ZERO));
         let place = &row.place;
-        let before = match self.before(place).await.map_err(unset)?.value {
+        let NodeStock { read: before, node } = match self.before(place).await.map_err(unset)?.value
+        {
             Err(why) => return failed(why),
             Ok(before) => before,
         };
         let sent = followed(row, before.shown);
         let amount = sent.quantity.max(0).saturating_add(before.reserved);
         let body = json!({ "sku": place.listing, "quantity": each(amount) });
-        let answer = self.seller.change(|| inventory(ApiCall::put, place).json(&body)).await?;
+        let answer = self
+            .seller
+            .change(|| inventory(ApiCall::put, &place.listing, &node).json(&body))
+            .await?;
         match (answer.status.as_u16(), complaint(&answer)) {
             (404, Some(_)) => return failed(NOT_FOUND),
             (400 | 413 | 415 | 422, Some(why)) => return failed(&why),
@@ -130,6 +141,10 @@ impl WalmartClient {
         }
     }
 
+    pub(super) async fn node_types(&self) -> Result<NodeTypes, PushError> {
+        self.nodes.types(&self.seller).await
+    }
+
     /// Why no quantity can be set at an address, whatever stock it has.
     pub(super) async fn obstacle(
         &self,
@@ -138,31 +153,33 @@ impl WalmartClient {
         if !is_id(&place.listing) {
             return Ok(Some(NO_ID));
         }
-        let is_foreign = self.third_parties.run(&self.seller, &place.location).await?;
-        Ok(is_foreign.then_some(THIRD_PARTY))
+        Ok(self.node_types().await?.foreign.contains(&place.location).then_some(THIRD_PARTY))
     }
 
     /// The stock of a listing before a quantity is set, or why none can ever be set.
     pub(super) async fn before(
         &self,
         place: &OfferAddress,
-    ) -> Result<TimedAnswer<Result<ReadStock, &'static str>>, PushError> {
+    ) -> Result<TimedAnswer<Result<NodeStock, &'static str>>, PushError> {
         if let Some(why) = self.obstacle(place).await? {
             return Ok(TimedAnswer::now(Err(why)));
         }
         let (before, wait) = if self.adds_reserved {
             let stock: Option<TimedAnswer<Stock>> = self.known(|| stock_of(place)).await?;
-            let before = |of: TimedAnswer<Stock>| (of.value.at(&place.location), of.wait);
+            let types = self.node_types().await?;
+            let before = |of: TimedAnswer<Stock>| (of.value.at(&place.location, &types), of.wait);
             stock.map_or((Err(NOT_FOUND), Duration::ZERO), before)
         } else {
             let set_stock: Option<TimedAnswer<SetStock>> =
-                self.known(|| inventory(ApiCall::get, place)).await?;
+                self.known(|| inventory(ApiCall::get, &place.listing, &place.location)).await?;
             let before = |of: TimedAnswer<SetStock>| {
-                (Ok(ReadStock::plain(of.value.quantity.amount)), of.wait)
+                let read = ReadStock::plain(of.value.quantity.amount);
+                (Ok(NodeStock { read, node: place.location.clone() }), of.wait)
             };
             set_stock.map_or((Err(NOT_FOUND), Duration::ZERO), before)
         };
-        Ok(TimedAnswer { value: before.map(|read| self.recent.correct(place, read)), wait })
+        let correct = |of: NodeStock| NodeStock { read: self.recent.correct(place, of.read), ..of };
+        Ok(TimedAnswer { value: before.map(correct), wait })
     }
 
     /// The answer to a call that only reads; `None` if Walmart does not know the SKU.
@@ -223,7 +240,7 @@ impl QuantityApi for WalmartClient {
             let before = self.before(place).await?;
             answered.wait = answered.wait.max(before.wait);
             answered.value.push(match before.value {
-                Ok(before) => Some(before.shown),
+                Ok(before) => Some(before.read.shown),
                 Err(NOT_FOUND) => None,
                 // A listing that was read alone gets its error.
                 Err(why) => return Err(PushError::Suspect(why.into())),
@@ -246,18 +263,23 @@ impl QuantityApi for WalmartClient {
 }
 
 impl Stock {
-    /// The stock at a ship node, or at the only one if none is named. It is 0 if no quantity was ever set there.
-    pub(super) fn at(&self, name: &str) -> Result<ReadStock, &'static str> {
-        let node = match self.nodes.as_slice() {
+    /// The stock at a ship node, or at the seller's only one if none is named. It is 0 if no quantity was ever set there.
+    pub(super) fn at(&self, name: &str, types: &NodeTypes) -> Result<NodeStock, &'static str> {
+        let own: Vec<_> =
+            self.nodes.iter().filter(|node| !types.foreign.contains(&node.name)).collect();
+        let node = match own.as_slice() {
             [only] if name.is_empty() => Some(only),
             [_, _, ..] if name.is_empty() => return Err(NO_NODE),
             nodes => nodes.iter().find(|node| node.name == name),
         };
-        Ok(node.map_or(ReadStock::default(), |node| ReadStock {
+        let read = node.map_or(ReadStock::default(), |node| ReadStock {
             shown: node.shown(),
             reserved: node.reserved(),
             told: node.told(),
-        }))
+        });
+        // The node that stocks it may not be the default one.
+        let node = node.filter(|_| types.has_several).map_or(name, |node| &node.name);
+        Ok(NodeStock { read, node: node.into() })
     }
 }
 
@@ -283,16 +305,16 @@ pub(super) fn each(amount: i64) -> Value {
     json!({ "unit": "EACH", "amount": amount })
 }
 
-fn inventory(method: fn(&str) -> ApiCall, place: &OfferAddress) -> ApiCall {
-    at_node(method(INVENTORY).query("sku", &place.listing), place)
+fn inventory(method: fn(&str) -> ApiCall, sku: &str, node: &str) -> ApiCall {
+    at_node(method(INVENTORY).query("sku", sku), node)
 }
 
 fn stock_of(place: &OfferAddress) -> ApiCall {
-    at_node(ApiCall::get(INVENTORIES).segment(&place.listing), place)
+    at_node(ApiCall::get(INVENTORIES).segment(&place.listing), &place.location)
 }
 
-fn at_node(call: ApiCall, place: &OfferAddress) -> ApiCall {
-    if place.location.is_empty() { call } else { call.query("shipNode", &place.location) }
+fn at_node(call: ApiCall, node: &str) -> ApiCall {
+    if node.is_empty() { call } else { call.query("shipNode", node) }
 }
 
 /// The body of a successful answer.

@@ -29,10 +29,18 @@ fn row(sku: &str, quantity: i64) -> QuantityRow {
 type Said = Response<Full<Bytes>>;
 
 async fn walmart(answer: impl Fn(&str, &FakeRequest) -> Said + Clone + Send + 'static) -> Fake {
+    with_nodes("[]", answer).await
+}
+
+async fn with_nodes(
+    nodes: &'static str,
+    answer: impl Fn(&str, &FakeRequest) -> Said + Clone + Send + 'static,
+) -> Fake {
     Fake::start(move |asked: FakeRequest| {
         let (path, _) = asked.target.split_once('?').unwrap_or((&asked.target, ""));
         let said = match path {
             "/v3/token" => reply_with(200, r#"{"access_token":"t","expires_in":900}"#),
+            "/v3/settings/shipping/shipnodes" => reply_with(200, nodes),
             path => answer(&format!("{} {path}", asked.method), &asked),
         };
         async move { said }
@@ -432,11 +440,8 @@ async fn a_sale_after_a_small_raise_is_not_taken_for_a_lag() {
 /// Orders of a third party's ship node are not counted, so each push there would put sold units on sale again.
 #[tokio::test]
 async fn a_ship_node_of_a_third_party_gets_no_quantity() {
-    let fake = walmart(|what, asked| match what {
-        "GET /v3/settings/shipping/shipnodes" => reply_with(
-            200,
-            r#"[{"shipNode":"36","nodeType":"PHYSICAL"},{"shipNode":"37","nodeType":"3PL"}]"#,
-        ),
+    let nodes = r#"[{"shipNode":"36","nodeType":"PHYSICAL"},{"shipNode":"37","nodeType":"3PL"}]"#;
+    let fake = with_nodes(nodes, |what, asked| match what {
         "GET /v3/inventories" => reply_with(200, "{}"),
         "PUT /v3/inventory" => reply_with(200, asked.body.clone()),
         _ => reply_with(200, STOCK),
@@ -453,4 +458,24 @@ async fn a_ship_node_of_a_third_party_gets_no_quantity() {
     assert_eq!(client.feed(&foreign, "").await.unwrap().value, refused);
     assert_eq!(client.set(&own, "").await.unwrap().value, [RowOutcome::Confirmed]);
     assert_eq!(fake.asked().iter().filter(|one| one.target.ends_with("shipnodes")).count(), 1);
+}
+
+/// Without a ship node, a reading has all nodes that stock the item, and a push goes to the default one.
+#[tokio::test]
+async fn a_reading_and_a_push_address_the_same_ship_node() {
+    let answer = |what: &str, asked: &FakeRequest| match what {
+        "PUT /v3/inventory" => reply_with(200, asked.body.clone()),
+        _ => reply_with(200, STOCK),
+    };
+    let place = [row("TEE M", 0).place];
+    let away = r#"[{"shipNode":"35","nodeType":"VIRTUAL"},{"shipNode":"36","nodeType":"3PL"}]"#;
+    let fake = with_nodes(away, answer).await;
+    assert_eq!(client(&fake).read(&place).await.unwrap().value, [Some(0)]);
+    let own = r#"[{"shipNode":"35","nodeType":"VIRTUAL"},{"shipNode":"36","nodeType":"PHYSICAL"}]"#;
+    let fake = with_nodes(own, answer).await;
+    assert_eq!(
+        client(&fake).set(&[row("TEE M", 9)], "").await.unwrap().value,
+        [RowOutcome::Confirmed]
+    );
+    assert_eq!(fake.asked().pop().unwrap().target, "/v3/inventory?sku=TEE%20M&shipNode=36");
 }

@@ -16,6 +16,7 @@ use model::changes::{
     FileLayout, FileQuery, ImportQuery, Imported, LayoutQuery, LocationQuery, MappingQuery,
     ReceiptDetails, ReceiptQuery, ReceiptUnits, StockImportQuery,
 };
+use model::locations::{LocationRole, LocationType};
 use model::problem::RequestOption;
 use model::stock::Locations;
 
@@ -112,8 +113,21 @@ fn label(field: &str) -> String {
     }
 }
 
-/// The locations that a form offers: the listed ones, those that shops sell from, and others that have stock.
+/// The locations that a form offers for counts and receipts.
 pub(super) async fn locations(visit: &Visit) -> Result<Vec<String>, Refusal> {
+    offered_locations(visit, |role| !role.read_only).await
+}
+
+/// The locations that a shop can sell from.
+pub(super) async fn sources(visit: &Visit) -> Result<Vec<String>, Refusal> {
+    offered_locations(visit, |role| role.kind != LocationType::NotForSale).await
+}
+
+/// The listed locations, those that shops sell from, and others that have stock or a kind, as far as they fit.
+async fn offered_locations(
+    visit: &Visit,
+    fits: fn(&LocationRole) -> bool,
+) -> Result<Vec<String>, Refusal> {
     let mut all = visit.fetch::<Locations>(ApiCall::get(&["v1", "locations"])).await?.locations;
     let unsold = super::attention::locations(visit).await?;
     let shops = super::channels::all(visit).await?.into_iter();
@@ -125,11 +139,14 @@ pub(super) async fn locations(visit: &Visit) -> Result<Vec<String>, Refusal> {
             .chain(shop.places_sell_from.into_values().flatten())
             .chain(own)
     });
-    for location in sold.chain(unsold) {
+    let known = super::stock::locations::all(visit, true).await?;
+    let with_kind = known.iter().filter(|of| of.is_set || of.role.kind != LocationType::Own);
+    for location in sold.chain(unsold).chain(with_kind.map(|of| of.location.clone())) {
         if !all.contains(&location) {
             all.push(location);
         }
     }
+    all.retain(|location| known.iter().all(|of| of.location != *location || fits(&of.role)));
     Ok(all)
 }
 

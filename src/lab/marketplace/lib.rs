@@ -15,6 +15,7 @@
 //! | what is special about a kind | [`shopify`], [`woocommerce`], [`ebay`], [`walmart`], [`odoo`], [`generic`] |
 //! | an Amazon account, and the queue that it notifies | [`amazon`], [`sqs`] |
 //! | the units on the shelf, which several shops sell | `warehouse`: [`Warehouse`] |
+//! | the units that a marketplace keeps for the seller | `warehoused` |
 //! | what is recorded for a checker | [`history`] |
 //! | one Shopify webhook, made by hand | [`shopify::payload`], [`shopify::sign`] |
 //! | many webhooks, fast | [`load`] |
@@ -71,6 +72,7 @@ mod door;
 mod error;
 mod options;
 mod warehouse;
+mod warehoused;
 mod wire;
 
 pub use error::ShopError;

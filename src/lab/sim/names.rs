@@ -20,6 +20,7 @@ pub(super) const fn of_command(command: &Command) -> &'static str {
         Command::Tick => "command tick",
         Command::List(_) => "command list",
         Command::PutLocations(_) => "command put locations",
+        Command::PutLocationKind { .. } => "command put location kind",
         Command::Checkpoint => "command checkpoint",
         Command::Report { .. } => "command report",
         Command::Queue(_) => "command queue",

@@ -17,6 +17,7 @@ named_enum! {
         DecideDrifts = "decide_drifts",
         CloseOrder = "close_order", ListDeliveries = "list_deliveries",
         DecideBackorders = "decide_backorders", ListBackorders = "list_backorders",
+        ListLocations = "list_locations",
         KeepLocation = "keep_location", TestMessage = "test_message", Audit = "audit",
     }
 }
@@ -29,6 +30,7 @@ impl Action {
             Self::None => return None,
             Self::OpenChannel => "channel status {channel}",
             Self::OpenSku | Self::KeepLocation => "stock get {sku}",
+            Self::ListLocations => "stock locations",
             Self::OpenOrder => "order show {channel} {order}",
             Self::OpenChange => "change show {change}",
             Self::OpenFeed => "feed show {feed}",

@@ -252,7 +252,10 @@ codes! {
         "Finish the delivery in the ERP.";
     LocationUnsold = location_unsold(location, available, products): UnsoldLocation, Warning, KeepLocation,
         "No shop sells from the location {location}, which has {available:unit} of {products}.",
-        "If its name is misspelt, book the units at the right location.";
+        "If its name is misspelt, book the units at the right location. Otherwise set its kind, or let a shop sell from it.";
+    LocationOutdated = location_outdated(location, shops): FeedFailing, Warning, ListLocations,
+        "The stock at {location} was not read for an hour, so it is no longer offered in {shops}.",
+        "Check the channel that reports it. If that is removed for good, give the location another kind.";
 
     // Calls to a channel
     PollsFailing = polls_failing(channel, advice): ShopDown, Critical, OpenChannel,
@@ -434,6 +437,9 @@ codes! {
     CatalogueFailing = catalogue_failing(channel, advice): ShopWarning, Warning, OpenChannel,
         "The catalogue of {channel} cannot be read.",
         "<{advice}. >Until it is read, new listings may not be linked.";
+    ManagedStockFailing = managed_stock_failing(channel, advice): ShopWarning, Warning, OpenChannel,
+        "The stock that {channel} or its fulfilment service keeps for you cannot be read.",
+        "<{advice}. >After an hour without a reading, no other shop offers that stock.";
     ProductPollsFailing = product_polls_failing(channel, advice): ShopWarning, Warning, OpenChannel,
         "{channel} cannot be asked which products changed.",
         "<{advice}. >Until it answers, new listings may be linked late.";

@@ -28,6 +28,8 @@ pub enum ChannelWork {
     Catalogue,
     /// Polling for changed products.
     Products,
+    /// Reading the stock that it keeps for the seller.
+    Mirrors,
     /// Checking that its webhooks are switched on.
     Webhooks,
     /// Checking that its webhooks arrive.
@@ -69,6 +71,8 @@ pub enum NoteKind {
     CatalogueFailing(&'static str),
     /// Polls of changed products fail. It has the advice for the error, which may be empty.
     ProductPollsFailing(&'static str),
+    /// The stock that it keeps for the seller cannot be read. It has the advice for the error, which may be empty.
+    MirrorsFailing(&'static str),
     /// This many rows of the catalogue cannot be read.
     CatalogueRowsUnreadable(usize),
     /// The channel has switched off the webhooks in the text.

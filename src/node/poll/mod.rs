@@ -20,6 +20,7 @@
 //! | `failover` | notices that webhooks cannot arrive, and decides where their subscriptions move |
 //! | `silenced` | finds webhooks that were made by hand, and that the channel has switched off |
 //! | `erp`, `deliveries` | report the stock and the kits of an ERP; make its deliveries |
+//! | `mirror` | reads the stock that the channel keeps for the seller |
 //! | `catalogue` | reads the catalogue, and fetches single listings |
 //! | `products` | polls changed products, and searches for the successors of deleted listings |
 //! | `audit` | compares the channel's lists with the ledger |
@@ -34,6 +35,7 @@ mod failover;
 mod fault;
 mod full;
 mod lost;
+mod mirror;
 mod pages;
 mod products;
 mod quick;
@@ -164,7 +166,7 @@ pub async fn run<S: RecordStore>(poller: Poller<impl ClusterView, S>, stop: Canc
     let asked = futures::future::join5(
         poller.ask(),
         Box::pin(futures::future::join3(poller.keep_up(), poller.poll_lost(), poller.fail_over())),
-        Box::pin(poller.deliver()),
+        Box::pin(futures::future::join(poller.deliver(), poller.mirror_stock())),
         Box::pin(futures::future::join(poller.follow_catalogue(&lists), poller.poll_products())),
         Box::pin(poller.audit(&lists)),
     );
@@ -347,6 +349,10 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     async fn fetch_one(&self, order: &str, asked: u64, tried: &mut Tried) -> Result<(), PollPause> {
         let is_given_up = tried.refusals + 1 >= REFUSALS_MAX;
         let given_up = |why: &str| missing(format!("order {order:?} cannot be fetched: {why}"));
+        let key = (self.channel.name.clone(), order.to_string());
+        if self.cluster.look(|state| state.data().reloads.get(&key).is_some_and(|of| of.is_guess)) {
+            return self.fetch_guessed(order, asked).await;
+        }
         let record = match self.source.order(order).await {
             Ok(Some(record)) => record,
             Ok(None) if is_given_up => {
@@ -368,6 +374,21 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let fetched = Fact::Fetched { order: order.into(), asked };
         self.note(format!("fetched:{order}@{asked}"), fetched).await?;
         Ok(())
+    }
+
+    /// Asks whether the channel ships an order that a copy names. The seller's own orders are left to the polls.
+    async fn fetch_guessed(&self, order: &str, asked: u64) -> Result<(), PollPause> {
+        let record = match self.source.order(order).await {
+            Err(ApiError::Refused(_)) => None,
+            found => found?,
+        };
+        let mut facts = match record.map(|record| record.understood) {
+            Some(Understood::Facts(facts)) => facts,
+            _ => Vec::new(),
+        };
+        facts.retain(|fact| matches!(fact, Fact::Mirror(_)));
+        facts.push(Fact::Fetched { order: order.into(), asked });
+        Ok(self.note_all(format!("guessed:{order}@{asked}:{}", facts.len()), facts).await?)
     }
 
     /// Reads one page of the changes since the last full poll. `left` holds the rest of the poll. Returns the poll if

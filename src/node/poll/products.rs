@@ -16,6 +16,7 @@ use state::command::Fact;
 use state::limits::{DAY_MS, WANTED_LISTINGS_MAX};
 use state::links::catalogue::{
     CatalogueEntry, CatalogueFact, CatalogueRequest, ChannelCatalogue, EntrySet, Presence, Product,
+    Tracking,
 };
 use state::machine::versions::Feature;
 use state::sync::edits::EditMode;
@@ -134,7 +135,9 @@ fn listed(state: &State, channel: &str, id: &str) -> Option<CatalogueEntry> {
 fn is_known(state: &State, channel: &str, outline: &ProductOutline) -> bool {
     let own_id = |id: &String| {
         let item = listed(state, channel, id)?.item;
-        (outline.is_draft || item.is_draft.is_none()).then_some(item.spec.id)
+        let is_fulfilled = item.tracking == Some(Tracking::Marketplace);
+        let is_same = outline.is_fulfilled.is_none_or(|told| told == is_fulfilled);
+        (is_same && (outline.is_draft || item.is_draft.is_none())).then_some(item.spec.id)
     };
     outline.listings.iter().map(own_id).collect::<Option<BTreeSet<_>>>().is_some_and(|told| {
         state.entries_in(EntrySet::Below(channel, &outline.id), None).all(|((_, id), entry)| {

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::undo::UndoRow;
 use crate::ledger::{BookingRefusal, KeptCount, Level, LevelCount, Movement, MovementKind, SkuAt};
+use crate::locations::Manager;
 use crate::machine::data::Data;
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
@@ -100,6 +101,12 @@ impl State {
             );
         } else if self.data.kits.components(sku).is_some() {
             return MovementOutcome::Rejected(BookingRefusal::Kit.reason().into());
+        } else if let Err(why) = self.data.check_writable(location) {
+            return if *difference == 0 {
+                MovementOutcome::Duplicate
+            } else {
+                MovementOutcome::Rejected(why)
+            };
         }
         let began = self.data.changes.known.get(&change).map_or(work.stamp.now, |known| known.at);
         let at = row.at.unwrap_or(began).min(work.stamp.now);
@@ -117,8 +124,9 @@ impl State {
         // An undo must bring the former count back. To keep that for each unchanged row of a feed would take all the room.
         let feed = self.data.feed_of(change);
         let is_repeat = *difference == 0 && feed.is_some() && feed == self.data.feed_of(index);
-        if feed.is_none() {
-            self.end_withholding(work, sku, location, at);
+        match feed.cloned() {
+            Some(feed) => self.note_manager(location, &Manager::Feed(feed)),
+            None => self.end_withholding(work, sku, location, at),
         }
         if !is_repeat {
             let (sku, location) = (sku.clone(), location.clone());

@@ -21,6 +21,8 @@ pub struct Capabilities {
     pub resells_shipped: bool,
     /// An order line of a deleted variant names the variant's product instead.
     pub names_parent_of_deleted: bool,
+    /// The shapes of its order numbers, as digits between hyphens, if it ships orders from its own warehouses.
+    pub fulfilled_numbers: &'static [&'static [usize]],
 }
 
 impl Capabilities {
@@ -31,12 +33,13 @@ impl Capabilities {
     pub fn of(kind: &str) -> Self {
         let none = Self::default();
         match kind {
+            "amazon" => Self { fulfilled_numbers: &[&[3, 7, 7]], ..none },
             "ebay" => Self { lists_when_paid: true, ..none },
             // Odoo has one database too. But another channel may report its shipments minutes later, and its quantity
             // must not be set back meanwhile.
             "odoo" => Self { shows_on_hand: true, ..none },
             "shopify" => Self { sets_atomically: true, ..none },
-            "walmart" => Self { resells_shipped: true, ..none },
+            "walmart" => Self { resells_shipped: true, fulfilled_numbers: &[&[13], &[15]], ..none },
             "woocommerce" => Self {
                 lists_at_once: true,
                 holds_unpaid: true,

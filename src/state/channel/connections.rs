@@ -400,7 +400,8 @@ impl State {
     fn next_stage(&self, name: &str) -> Option<Stage> {
         let (data, channel) = (&self.data, self.data.channels.get(name)?);
         let is_fetched = || {
-            let mut waiting = data.reloads.range((name.into(), String::new())..);
+            let waiting = data.reloads.range((name.into(), String::new())..);
+            let mut waiting = waiting.filter(|(_, reload)| !reload.is_guess);
             waiting.next().is_none_or(|((of, _), _)| of != name)
         };
         let must_read = |sku: &str| data.listing(name, sku).is_some_and(|of| of.must_read);

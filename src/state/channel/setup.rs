@@ -71,6 +71,13 @@ impl State {
         if let Err(why) = definition.check_sum() {
             return Reply::Rejected(why);
         }
+        let sources = definition.sells_from.iter();
+        let sources =
+            sources.chain(definition.sells_from.is_empty().then_some(&definition.location));
+        if let Err(why) = self.data.check_for_sale(sources.filter(|_| !definition.shows_on_hand()))
+        {
+            return Reply::Rejected(why);
+        }
         if let Some(why) = self.stay(work, name) {
             return Reply::Rejected(why.into());
         }
@@ -106,6 +113,11 @@ impl State {
         mut sums: BTreeMap<String, Vec<String>>,
     ) -> Reply {
         if let Err(why) = sums.values().try_for_each(|sum| crate::allocation::sums::check(sum)) {
+            return Reply::Rejected(why);
+        }
+        if let Err(why) =
+            self.data.check_for_sale(places.values().flatten().chain(sums.values().flatten()))
+        {
             return Reply::Rejected(why);
         }
         let Some(known) = self.data.channels.get_mut(channel) else {

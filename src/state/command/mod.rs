@@ -30,6 +30,7 @@ use crate::channel::erasures::ErasureRequest;
 use crate::command::origin::{Lane, Origin};
 use crate::erp::ErpFact;
 use crate::links::catalogue::{CatalogueFact, CatalogueRequest};
+use crate::locations::{LocationKind, MirrorFact};
 use crate::machine::identity::IdentityEvent;
 use crate::machine::trust::TrustEvent;
 use crate::notices::attention::AttentionEvent;
@@ -336,6 +337,14 @@ pub enum Command {
     /// Records a person's decision on the drifts of a shop.
     #[serde(rename = "since 4: DecideAll")]
     DecideAll(crate::sync::drift::ShopDecision),
+    /// Sets the kind of a location.
+    #[serde(rename = "since 4: PutLocationKind")]
+    PutLocationKind {
+        /// The location.
+        location: String,
+        /// `None` lets the kind follow from the location's manager.
+        kind: Option<LocationKind>,
+    },
 }
 
 /// A dead letter by its log index and number, and the facts to apply now; `None` forgets the letter.
@@ -613,6 +622,9 @@ pub enum Fact<T = String> {
     /// The channel asks to erase buyers' data.
     #[serde(rename = "since 4: Erase")]
     Erase(ErasureRequest),
+    /// News of the stock that the channel keeps for the seller.
+    #[serde(rename = "since 4: Mirror")]
+    Mirror(MirrorFact),
 }
 
 /// Units of a line that are shipped from one place.

@@ -198,7 +198,8 @@ impl State {
         let asked = orders.iter().filter(of_shop).map(|(_, order)| asked_by(data, order));
         let mut asked = asked.max_by_key(size).unwrap_or_default();
         let mut in_erp = orders.iter().filter_map(|(_, order)| order.erp.as_ref());
-        if in_erp.any(|erp| erp.origin != ErpOrigin::Delivery) {
+        let is_fulfilled = orders.iter().any(|(_, order)| order.fulfilled_by.is_some());
+        if is_fulfilled || in_erp.any(|erp| erp.origin != ErpOrigin::Delivery) {
             asked.clear();
         }
         let booked = orders.iter().map(|(_, order)| order);

@@ -5,6 +5,7 @@
 //! | --- | --- |
 //! | `orders`, `settling`, `context` | facts about orders, and the movements that follow |
 //! | `numbers`, `copies`, `differing` | numbers that are given out again, and copies of orders |
+//! | `fulfilled` | orders that a marketplace ships, and their copies |
 //! | `endings` | units that will never be shipped, and orders that a person closes |
 //! | `places`, `renaming` | units of orders that move to another location, or to another SKU |
 //! | `shipments` | the times at which goods moved |
@@ -19,6 +20,7 @@ mod copies;
 mod differing;
 mod drawing;
 mod endings;
+mod fulfilled;
 mod moved;
 mod numbers;
 mod orders;
@@ -217,7 +219,10 @@ impl State {
             Fact::Unplaced { order } => self.unplaced(work, cause, order),
             Fact::Held(unpaid) => Ok(self.hold_unpaid(work, cause.channel, unpaid)?),
             Fact::Erase(request) => self.erase(work, cause.channel, request),
-            Fact::Erp(fact) => self.erp_fact(work, cause, fact),
+            Fact::Erp(fact) => {
+                self.erp_fact(work, cause, fact).map(|()| self.note_erp_locations(channel, fact))
+            }
+            Fact::Mirror(fact) => Ok(self.mirror_fact(work, (channel, cause.delivery), fact)?),
             Fact::Catalogue(fact) => Ok(self.catalogue_fact(work, cause.channel, fact)?),
         }
     }
@@ -285,7 +290,7 @@ impl State {
         let known = self.data.reloads.len();
         match self.data.reloads.get_mut(&place) {
             Some(reload) => {
-                reload.asked = index;
+                (reload.asked, reload.is_guess) = (index, false);
                 // Without a version, only the fetched order answers this, and no other delivery.
                 let undated = reload.version == 0 || version == 0;
                 reload.version = if undated { 0 } else { reload.version.max(version) };
@@ -294,7 +299,9 @@ impl State {
                 return Err("too many orders wait to be fetched".into());
             }
             None => {
-                self.data.reloads.insert(place, Reload { asked: index, version, since: now });
+                self.data
+                    .reloads
+                    .insert(place, Reload { asked: index, version, since: now, is_guess: false });
             }
         }
         Ok(())

@@ -103,7 +103,11 @@ impl State {
             if let Some(erp) = &traits.erp {
                 self.merge_erp(work, cause.channel, &mut known, erp, is_newest);
             }
+            let named = known.originals.len();
             self.join_sale((&place, &mut known), &traits.originals, is_new);
+            if known.originals.len() > named {
+                self.seek_fulfiller(work.stamp, &place, &mut known);
+            }
         }
         if is_before {
             known.was_so_before(version, whole, lines);

@@ -7,6 +7,7 @@ use core::fmt::Write as _;
 
 use super::context::{LineId, OrderContext};
 use super::drawing::ChangedLines;
+use super::fulfilled::leave_to_marketplace;
 use super::{Cause, NotApplied};
 use crate::ledger::MovementKind;
 use crate::limits;
@@ -66,6 +67,8 @@ impl State {
             order.keep_parts();
             order.differs_from_copies = false;
             let mut alone = [(place, order)];
+            let all = leave_to_marketplace(&mut alone)
+                .then(|| alone[0].1.lines.keys().cloned().collect());
             if alone[0].1.same_sale.is_empty() {
                 self.plan_delivery(&mut alone);
             }
@@ -73,7 +76,13 @@ impl State {
                 date_goods(&mut alone, happened);
             }
             let [order] = alone;
-            return self.settle_lines(work, context, order, lines, happened);
+            return self.settle_lines(
+                work,
+                context,
+                order,
+                all.as_ref().unwrap_or(lines),
+                happened,
+            );
         };
         orders.push((place.clone(), order));
         orders.sort_by(|(one, _), (other, _)| one.cmp(other));
@@ -81,6 +90,7 @@ impl State {
         let has_places =
             |name: &str| channels.get(name).is_some_and(|of| !of.places.known.is_empty());
         sale::divide(&mut orders, has_places, keeps_shipments);
+        leave_to_marketplace(&mut orders);
         if keeps_shipments {
             date_goods(&mut orders, happened);
         }

@@ -22,6 +22,7 @@ use crate::command::origin::Origins;
 use crate::links::catalogue::Catalogues;
 use crate::links::names::Names;
 use crate::listing::{Listing, ListingKey, Place};
+use crate::locations::LocationKinds;
 use crate::machine::answers::FirstAnswers;
 use crate::machine::identity::ClusterIdentity;
 use crate::machine::restore::Restored;
@@ -146,6 +147,9 @@ pub struct Data {
     /// Invitations, removed nodes, and the rotation of keys.
     #[serde(with = "formats::since_4")]
     pub trust: ClusterTrust,
+    /// The kinds and the managers of locations.
+    #[serde(with = "formats::since_4")]
+    pub location_kinds: LocationKinds,
 }
 
 /// An order that must be fetched.
@@ -157,6 +161,9 @@ pub struct Reload {
     pub version: Millis,
     /// When it was first requested.
     pub since: Millis,
+    /// True if only a copy has named its number, so that the channel may not have it.
+    #[serde(with = "formats::since_4")]
+    pub is_guess: bool,
 }
 
 /// A delivery that could not be applied. It stays in the list until somebody looks at it.
@@ -308,6 +315,9 @@ impl Data {
         }
         if !self.names.spaced().is_empty() {
             visitor.part("spaced", self.names.spaced());
+        }
+        if !self.location_kinds.is_empty() {
+            visitor.part("location kinds", &self.location_kinds);
         }
         if self.trust != ClusterTrust::default() {
             visitor.part("trust", &self.trust);

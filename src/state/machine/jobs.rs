@@ -12,7 +12,7 @@ struct Job {
 }
 
 /// All jobs, by priority. Old logs replay only with this order.
-const JOBS: [Job; 7] = [
+const JOBS: [Job; 8] = [
     Job {
         due_at: |state| state.now_if(state.data.escrow.is_coming_back()),
         step: State::return_quotas,
@@ -34,6 +34,10 @@ const JOBS: [Job; 7] = [
     Job {
         due_at: |state| state.next_removal_deadline().map(|(at, _)| at),
         step: State::end_stalled_removal,
+    },
+    Job {
+        due_at: |state| state.data.next_outdated().map(|(at, _)| at),
+        step: State::outdate_mirror,
     },
 ];
 

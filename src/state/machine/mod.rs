@@ -363,6 +363,7 @@ impl State {
         work
     }
 
+    #[expect(clippy::too_many_lines, reason = "one arm for each command")]
     pub(crate) fn carry_out(&mut self, work: &mut Work, mut command: Command) -> Reply {
         let now = work.stamp.now;
         self.update_names(&mut command);
@@ -389,6 +390,9 @@ impl State {
             }
             Command::Tick => self.go_on(work),
             Command::PutLocations(locations) => self.put_locations(locations),
+            Command::PutLocationKind { location, kind } => {
+                self.put_location_kind(work, &location, kind)
+            }
             Command::Checkpoint => self.checkpoint(work.stamp),
             Command::Report { checkpoint, node, report } => self.report(checkpoint, node, report),
             Command::Queue(asks) => self.ask_queue(work, asks),

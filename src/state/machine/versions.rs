@@ -92,6 +92,8 @@ pub enum Feature {
     ProductPolls,
     /// Late and reordered events cause neither a drift nor a second writer.
     LateEvents,
+    /// A location has a kind, and may mirror the stock at a marketplace. Copies of orders that are shipped from there book nothing.
+    Locations,
 }
 
 impl Feature {
@@ -122,6 +124,7 @@ impl Feature {
             | Self::Removals
             | Self::Edits
             | Self::Backorders
+            | Self::Locations
             | Self::FirstCounts
             | Self::ProductPolls
             | Self::LateEvents => 3,
@@ -215,7 +218,11 @@ impl State {
     pub(crate) fn use_version(&mut self, work: &mut Work, version: u32) -> Reply {
         let (trims, audits) = (self.uses(Feature::Changes), self.uses(Feature::Audits));
         let (divides, respells) = (self.uses(Feature::KitShares), self.uses(Feature::Spellings));
+        let has_kinds = self.uses(Feature::Locations);
         self.data.versions.switch(version);
+        if !has_kinds && self.uses(Feature::Locations) {
+            self.find_managers();
+        }
         if !respells && self.uses(Feature::Spellings) {
             self.find_spellings(work);
             self.find_encoded_skus();

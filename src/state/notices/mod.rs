@@ -111,7 +111,7 @@ pub enum NoticeEvent {
 
 /// A SKU as it was before a command.
 pub(crate) struct SkuBefore {
-    /// Available units of all locations together.
+    /// See [`Data::sellable`].
     available: i64,
     /// See [`Data::shortfalls`].
     short: BTreeMap<Id, i64>,
@@ -122,7 +122,7 @@ pub(crate) struct SkuBefore {
 impl SkuBefore {
     pub(crate) fn of(data: &Data, sku: &str, stock: &Stock) -> Self {
         let is_blank = stock.is_blank();
-        Self { available: stock.available(), short: data.shortfalls(sku, stock), is_blank }
+        Self { available: data.sellable(sku, stock), short: data.shortfalls(sku, stock), is_blank }
     }
 }
 
@@ -170,7 +170,8 @@ impl State {
             {
                 continue;
             }
-            let (available, after) = (stock.available(), self.data.shortfalls(&sku, stock));
+            let (available, after) =
+                (data.sellable(&sku, stock), self.data.shortfalls(&sku, stock));
             let low = stock
                 .margins
                 .get()

@@ -155,6 +155,9 @@ pub struct Order {
     /// Set on one open order of a sale that takes more goods than any of its channels has ordered.
     #[serde(with = "formats::since_4")]
     pub differs_from_copies: bool,
+    /// The channel that ships its original from a [mirror](crate::locations::Mirror), if it is the copy of such an order.
+    #[serde(with = "formats::since_4")]
+    pub fulfilled_by: Option<String>,
 }
 
 /// One line, merged.

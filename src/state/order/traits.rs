@@ -93,6 +93,13 @@ impl OriginalNumber {
         self.number.len() >= DISTINCT_NUMBER_LEN || self.names(channel, kind)
     }
 
+    /// Returns true if it has as many digits between its hyphens as one of the shapes.
+    pub(crate) fn has_shape(&self, shapes: &[&[usize]]) -> bool {
+        let groups = || self.number.split('-').map(str::len);
+        self.number.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-')
+            && shapes.iter().any(|shape| groups().eq(shape.iter().copied()))
+    }
+
     /// Returns true if its source names this channel or its kind.
     pub(crate) fn names(&self, channel: &str, kind: &str) -> bool {
         self.source.contains(kind) || self.source.eq_ignore_ascii_case(channel)

@@ -130,8 +130,9 @@ impl Data {
         )
     }
 
-    /// The available units at a location, or at all.
-    fn available_of(&self, sku: &str, stock: &Stock, location: Option<&str>) -> i64 {
+    /// The available units of a SKU or a kit at a location, or else the [sellable](Self::sellable) ones of all locations.
+    #[must_use]
+    pub fn available_of(&self, sku: &str, stock: &Stock, location: Option<&str>) -> i64 {
         let is_kit = !self.kits.recipes().is_empty() && self.kits.components(sku).is_some();
         match location {
             Some(location) if is_kit => self.available(sku, location),
@@ -142,9 +143,10 @@ impl Data {
                 let mut locations: Vec<Id> = parts.flat_map(|part| part.levels.keys()).collect();
                 locations.sort_unstable();
                 locations.dedup();
-                locations.iter().map(|at| self.available(sku, at)).fold(0, i64::saturating_add)
+                let part = |at: &Id| self.sellable_part(sku, stock, at, self.available(sku, at));
+                locations.iter().map(part).fold(0, i64::saturating_add)
             }
-            None => stock.available(),
+            None => self.sellable(sku, stock),
         }
     }
 

@@ -52,6 +52,9 @@ impl Data {
         is_first: bool,
     ) -> i64 {
         let available = self.available_part(part, location) + self.backlog(part, location);
+        if self.is_outdated_mirror(location) {
+            return available.min(0);
+        }
         let Some(rules) = self.preorders(part).filter(|_| !location.is_empty()) else {
             return available;
         };

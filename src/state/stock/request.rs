@@ -287,6 +287,9 @@ impl State {
         if is_kit && kind.is_physical() {
             return Err(BookingRefusal::Kit.reason().into());
         }
+        if kind.is_physical() && kind != MovementKind::Incoming {
+            self.data.check_writable(&request.location)?;
+        }
         if kind.is_physical() {
             self.data.check_may_have_stock(sku).map_err(BookingRefusal::reason)?;
         }

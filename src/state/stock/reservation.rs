@@ -17,6 +17,7 @@ use crate::limits::{
     QUANTITY_MAX, RESERVATION_KEEP_MS, RESERVATION_LINES_MAX, RESERVATION_TTL_MAX_MS,
     RESERVATION_TTL_MIN_MS, RESERVATIONS_MAX,
 };
+use crate::locations::LocationKind;
 use crate::machine::{State, Work};
 use crate::stock::booking::Booking;
 use crate::stock::escrow::events::Escrowed;
@@ -249,8 +250,13 @@ impl State {
         parts: &Parts,
     ) -> Vec<String> {
         let of_channel = || Some(self.data.channels.get(channel?)?.sources_at(None).to_vec());
-        if let Some(locations) = line.location.clone().map(|at| alloc::vec![at]).or_else(of_channel)
+        if let Some(mut locations) =
+            line.location.clone().map(|at| alloc::vec![at]).or_else(of_channel)
         {
+            let data = &self.data;
+            locations.retain(|at| {
+                data.location_kind(at) != LocationKind::NotForSale && !data.is_outdated_mirror(at)
+            });
             return locations;
         }
         let mut locations = self.data.locations.clone();
@@ -264,6 +270,7 @@ impl State {
         rest.dedup();
         rest.retain(|location| !locations.contains(location));
         locations.extend(rest);
+        locations.retain(|location| self.data.is_reservable(location));
         locations
     }
 

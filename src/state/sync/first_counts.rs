@@ -76,7 +76,9 @@ impl Data {
         let has_erp = stock.listings.keys().any(|key| self.shows_on_hand(key.channel()));
         let is_received = listing.shown == Some(self.available_in(sku, sources));
         let is_open = stock.levels.iter().all(|(at, level)| {
-            if level.is_counted {
+            if self.check_writable(&at).is_err() && !sources.iter().any(|source| *source == at) {
+                true
+            } else if level.is_counted {
                 self.first_count_at(sku, &at).is_some()
             } else {
                 level.on_hand <= 0 || is_received

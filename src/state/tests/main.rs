@@ -15,6 +15,7 @@ mod first_counts;
 mod formats;
 mod kit_shares;
 mod layers;
+mod locations;
 mod oversells;
 mod past;
 mod properties;

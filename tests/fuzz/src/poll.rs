@@ -3,9 +3,11 @@
 
 use channels::Understood;
 use channels::catalogue::{CataloguePage, LookedUp};
+use channels::managed::ManagedPage;
 use channels::poll::{PolledRecord, RecordsPage};
 use channels::report::{ListingReport, ReportLayout};
 use connectors::{amazon, ebay, generic, odoo, shopify, walmart, woocommerce};
+use state::limits::QUANTITY_MAX;
 
 use crate::parse::odoo_settings;
 use crate::sent::stretched;
@@ -75,6 +77,15 @@ fn listings(input: &[u8], read: impl Fn(&[u8]) -> Result<CataloguePage, String>)
     twice(&stretched(input), read, |page, _| sound::catalogue(page));
 }
 
+/// Parses a page of the stock that a channel keeps for the seller.
+fn managed(input: &[u8], read: impl Fn(&[u8]) -> Result<ManagedPage, String>) {
+    twice(&stretched(input), read, |page, _| {
+        for level in &page.levels {
+            assert!(!level.listing.is_empty() && (0..=QUANTITY_MAX).contains(&level.free));
+        }
+    });
+}
+
 /// Parses the first page of a report of listings.
 fn report(input: &[u8], layout: &'static ReportLayout) {
     listings(input, |body| {
@@ -90,6 +101,7 @@ fn found(answer: LookedUp) -> CataloguePage {
 
 fn amazon(input: &[u8]) {
     orders(input, amazon::parser::poll::orders, amazon::parser::poll::order, ("{\"order\":", "}"));
+    managed(input, amazon::parser::fba::summaries);
     report(input, &amazon::parser::catalogue::REPORT);
     listings(input, amazon::parser::catalogue::listings);
     listings(input, |body| {
@@ -138,6 +150,8 @@ fn walmart(input: &[u8]) {
         walmart::parser::poll::order,
         ("{\"order\":", "}"),
     );
+    managed(input, |body| walmart::parser::managed::wfs(body, 0));
+    managed(input, |body| walmart::parser::managed::ship_node(body, "1"));
     report(input, &walmart::parser::catalogue::REPORT);
     listings(input, |body| walmart::parser::catalogue::items(body).map(|items| items.page));
     listings(input, |body| walmart::parser::catalogue::item(body, "A").map(found));

@@ -12,6 +12,7 @@ use state::erp::ErpFact;
 use state::ledger;
 use state::limits::{NAME_LEN_MAX, ORDER_LINES_MAX, QUANTITY_MAX};
 use state::links::catalogue::{CatalogueFact, Description, Product};
+use state::locations::MirrorFact;
 use state::order::{LineImage, RemovalLine};
 use state::{Data, Reply, Stamp, State};
 
@@ -156,12 +157,14 @@ fn fact(fact: &Fact) {
         Fact::Catalogue(CatalogueFact::Changed(changed)) => product(changed),
         Fact::Catalogue(CatalogueFact::Deleted { id } | CatalogueFact::Outdated { id }) => name(id),
         Fact::Erase(_) => {}
+        Fact::Mirror(MirrorFact::Fulfilled(order)) => name(order),
         // Lines that cannot be read, beside the others.
         Fact::Dead { reason, .. } => assert!(reason.starts_with("odd_line: "), "{reason}"),
         Fact::Fetched { .. }
         | Fact::Polled { .. }
         | Fact::Looked { .. }
         | Fact::Escrow(_)
+        | Fact::Mirror(_)
         | Fact::Catalogue(_)
         | Fact::Erp(_) => {
             panic!("a parser says no such thing: {fact:?}")

@@ -3,6 +3,7 @@
 mod bookers;
 mod holds;
 mod lists;
+mod locations;
 mod reading;
 mod reservations;
 mod skus;

@@ -221,12 +221,19 @@ impl ExplainPath<'_> {
             _ => format!("{} at {location}", data.available(sku, location)),
         };
         let places = sources.iter().map(at).collect::<Vec<_>>().join(" + ");
-        let available = data.available_in(sku, sources);
+        let mut available = data.available_in(sku, sources);
         let mut steps = vec![ComputationStep {
             what: "available".into(),
             units: Some(available),
             why: format!("{places}, {why}"),
         }];
+        let outdated = sources.iter().filter(|location| data.is_outdated_mirror(location));
+        for location in outdated {
+            let units = data.available(sku, location).max(0);
+            let why = format!("{location} was not read for an hour");
+            steps.push(ComputationStep { what: "outdated".into(), units: Some(-units), why });
+            available -= units;
+        }
         let parts = data.stocked_parts(sku);
         if let Some(rules) = parts.iter().find_map(|(part, _)| data.preorders(part)) {
             let why = match rules.of(channel) {

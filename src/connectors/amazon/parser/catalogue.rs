@@ -99,11 +99,7 @@ pub fn listings(body: &[u8]) -> Result<CataloguePage, String> {
     }
     let Results { items, pagination } = json::read(body)?;
     let next = pagination.get("nextToken").and_then(Value::as_str).filter(|next| !next.is_empty());
-    let page = page_of(&items, |item| {
-        let updated = item.pointer("/summaries/0/lastUpdatedDate").and_then(Value::as_str);
-        let version = updated.and_then(|at| channels::time::rfc3339(at).ok()).unwrap_or(0);
-        Ok(Some(Product { version, ..product(item)? }))
-    });
+    let page = page_of(&items, |item| product(item).map(Some));
     Ok(CataloguePage { next: next.map(Into::into), ..page })
 }
 
@@ -136,11 +132,13 @@ fn product(item: &Value) -> Result<Product, String> {
     let places = sources.map(|stock| json::name("a supply source", &stock.code));
     let quantity = stocks.iter().filter_map(|stock| stock.quantity).reduce(i64::saturating_add);
     let is_fulfilled = stocks.iter().any(|stock| is_amazons(&stock.code));
-    Ok(alone(CatalogueItem {
+    let updated = summary("/0/lastUpdatedDate").and_then(|at| channels::time::rfc3339(at).ok());
+    let product = alone(CatalogueItem {
         description: description(summary("/0/itemName"), barcode, summary("/0/mainImage/link")),
         places: places.collect::<Result<_, _>>()?,
         quantity: quantity.and_then(|units| json::level(units).ok()),
         tracking: (!stocks.is_empty()).then(|| tracking(is_fulfilled)),
         ..named_by_sku(&listing.sku)?
-    }))
+    });
+    Ok(Product { version: updated.unwrap_or(0), ..product })
 }

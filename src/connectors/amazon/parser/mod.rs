@@ -10,6 +10,7 @@
 //! `selling-partner-api-models`; developer-docs.amazon.com, "Notification Type Values".
 
 pub mod catalogue;
+pub mod fba;
 pub mod poll;
 #[cfg(test)]
 mod tests;
@@ -190,7 +191,7 @@ fn order(payload: &Value, version: u64) -> Result<Understood, String> {
     let Payload { order_change_notification: OrderChange { amazon_order_id, summary } } =
         shaped(payload)?;
     if summary.fulfillment_type.as_deref() == Some("AFN") {
-        return Ok(Understood::Ignored("Amazon ships it from its own stock".into()));
+        return Ok(Understood::fulfilled(amazon_order_id.id("an AmazonOrderId")?));
     }
     json::check_lines(summary.order_items.len())?;
     let cancelled = is_cancelled(&summary.order_status);

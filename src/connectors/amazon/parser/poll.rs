@@ -125,7 +125,7 @@ fn understand(order: &Value) -> Result<Understood, String> {
         time::rfc3339(&order.last_updated_time).map_err(|why| format!("lastUpdatedTime: {why}"))?;
     let fulfillment = order.fulfillment.ok_or("asked without includedData=FULFILLMENT")?;
     if fulfillment.fulfilled_by.as_deref() == Some("AMAZON") {
-        return Ok(Understood::Ignored("Amazon ships it from its own stock".into()));
+        return Ok(Understood::fulfilled(order.id.id("an orderId")?));
     }
     json::check_lines(order.items.len())?;
     let cancelled = is_cancelled(&fulfillment.fulfillment_status);

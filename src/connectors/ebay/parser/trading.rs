@@ -208,6 +208,7 @@ impl TradingAnswer {
             let item = element.text("ItemID").trim();
             let ids = articles(element).into_iter().map(|one| article_id(item, &specifics(one)));
             (is_item(item) && state(element) == ListingState::FixedPrice).then(|| ProductOutline {
+                is_fulfilled: None,
                 id: item.into(),
                 listings: ids.collect(),
                 is_draft: false,

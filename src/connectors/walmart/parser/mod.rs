@@ -1,6 +1,7 @@
 //! Parses notifications of Walmart Marketplace (US).
 
 pub mod catalogue;
+pub mod managed;
 mod order;
 pub mod poll;
 pub mod signature;

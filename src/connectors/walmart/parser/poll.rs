@@ -116,9 +116,11 @@ fn changed_ms(order: &Value) -> Option<u64> {
 fn understand(order: &Value) -> Result<Understood, String> {
     let order: Order = json::shaped(order)?;
     let ship_node = order.ship_node.as_ref();
-    let is_ours = is_sellers(ship_node.and_then(|node| node.kind.as_deref()));
+    if !is_sellers(ship_node.and_then(|node| node.kind.as_deref())) {
+        return Ok(Understood::fulfilled(order.id.id("purchaseOrderId")?));
+    }
     let mut odd = OddLines::default();
-    let lines = order.lines.list.iter().filter(|_| is_ours);
+    let lines = order.lines.list.iter();
     let lines: Vec<Line> =
         lines.filter_map(|line| odd.take(&line.number.text(), line.line())).collect();
     let id = order.id.id("purchaseOrderId")?;

@@ -46,6 +46,9 @@ pub(super) fn order(source: &Source, payload: &Value) -> Result<Understood, Stri
     let id = order.id.id("purchaseOrderId")?;
     let kind = order.ship_node_type.as_deref();
     let is_ours = |line: &&OrderLine| is_sellers(line.ship_node_type.as_deref().or(kind));
+    if !order.lines.is_empty() && !order.lines.iter().any(|line| is_ours(&line)) {
+        return Ok(Understood::fulfilled(id));
+    }
     let mut odd = OddLines::default();
     let lines = order.lines.iter().filter(is_ours);
     let lines =

@@ -133,6 +133,7 @@ impl ProductRow {
         let ids =
             variations.iter().filter_map(Value::as_u64).chain(self.listing(None).map(|_| self.id));
         Some(ProductOutline {
+            is_fulfilled: None,
             id: self.id.to_string(),
             listings: ids.map(|id| id.to_string()).collect(),
             is_draft: self.is_draft(),

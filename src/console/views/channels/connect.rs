@@ -121,7 +121,7 @@ async fn credentials(
         guide,
         channel,
         known,
-        locations: files::locations(visit).await?,
+        locations: files::sources(visit).await?,
         chosen: &[],
     };
     reply::page(format!("Connect {}", kind_name(kind)), &page)

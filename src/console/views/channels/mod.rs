@@ -176,7 +176,7 @@ async fn one(visit: &Visit) -> Outcome {
     let is_connected = visit.find::<ConnectionDetails>(path("connection")).await?.is_some();
     let failures = path("failures").query(&Paging { limit: Some(FAILURES), cursor: None });
     let failures = visit.fetch::<ListPage<RefusedListing>>(failures).await?.items;
-    let locations = super::files::locations(visit).await?;
+    let locations = super::files::sources(visit).await?;
     reply::page(
         &shop.name,
         &ShopPage { visit, shop: &shop, is_connected, further, failures, locations },

@@ -1,7 +1,9 @@
 //! The home page: all SKUs, with a search and filters. `sku` is the page of one, and `edit` has the actions of both.
+//! `locations` is the page of the locations.
 
 mod chart;
 mod edit;
+pub(super) mod locations;
 mod shown;
 mod sku;
 
@@ -20,6 +22,8 @@ pub(super) const ROUTES: &[Route] = routes![
     page "stock" => list,
     page "stock/sku" => sku::page,
     page "stock/export" => export,
+    page "stock/locations" => locations::page,
+    action "stock/locations/kind" => locations::set_kind,
     action "stock/correct" => edit::correct,
     action "stock/describe" => edit::describe,
     action "stock/kit" => edit::kit,

@@ -64,6 +64,9 @@ fn reasons(explained: &Explained, stock: &StockDetails, is_closed: bool) -> Vec<
     let some = |units: i64, words: &str| (units > 0).then(|| format!("{} {words}", grouped(units)));
     let reasons = [
         Some(format!("{} available{place}", grouped(available))),
+        step("outdated").and_then(|units| {
+            some(-units, "not offered, because their location was not read for an hour")
+        }),
         some(step("preorders").unwrap_or(0), "more as pre-orders"),
         step("target").map(|_| format!("its share is {}", grouped(share))),
         some(kept_back, "kept back"),

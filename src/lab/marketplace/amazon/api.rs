@@ -43,10 +43,12 @@ const TOKEN_PATH: &str = "/auth/o2/token";
 /// The prefix of access tokens.
 const TOKEN_PREFIX: &str = "Atza|";
 const ORDERS_PATH: &str = "/orders/2026-01-01/orders";
+const FBA_PATH: &str = "/fba/inventory/v1/summaries";
 const PAGE_MAX: usize = 100;
 const DENIED: &str = "Access to requested resource is denied.";
 /// The role that the calls below a path need.
-const ROLES: [(&str, &str); 5] = [
+const ROLES: [(&str, &str); 6] = [
+    (FBA_PATH, "Amazon Fulfillment"),
     (listings::PATH, "Product Listing"),
     (ORDERS_PATH, "Inventory and Order Tracking"),
     ("/notifications/v1/subscriptions/ORDER_CHANGE", "Inventory and Order Tracking"),
@@ -170,6 +172,12 @@ impl AmazonDesk {
         if path == subscriptions::PARTICIPATIONS {
             let refused = self.refuse_token(visit.call, visit.now);
             return refused.unwrap_or_else(|| subscriptions::participations(visit.options));
+        }
+        if path == FBA_PATH {
+            let summaries = crate::warehoused::fba(&visit.book.warehoused, visit.call);
+            let invalid = || refusal(400, "InvalidInput", "A parameter is missing or invalid.", "");
+            let reply = summaries.map_or_else(invalid, |body| AmazonReply::new(200, body));
+            return self.refuse_token(visit.call, visit.now).unwrap_or(reply);
         }
         let (is_listings, is_sources) = (path.starts_with(listings::PATH), path == sources::PATH);
         let is_reports = path.starts_with(reports::PATH);

@@ -208,6 +208,11 @@ impl SimulatedShop {
         self.inner.outage.send_replace(outage);
     }
 
+    /// Sets the free units of a SKU in the marketplace's own warehouses (FBA, WFS).
+    pub fn set_warehoused(&self, sku: &str, units: i64) {
+        self.inner.act(|state| state.book.warehoused.insert(sku.to_owned(), units));
+    }
+
     /// Makes all issued access tokens invalid.
     pub fn expire_tokens(&self) {
         self.inner.act(|state| state.dialect.expire_tokens());

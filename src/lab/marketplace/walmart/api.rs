@@ -72,6 +72,9 @@ pub(super) fn answer(
     if path.starts_with(items::ITEMS) && call.method == Method::GET {
         return items::answer(book, call, now);
     }
+    if path == "/v3/wfs/inventory" {
+        return call::json(200, &crate::warehoused::wfs(&book.warehoused, call));
+    }
     if path == nodes::PATH {
         return call::json(200, &nodes::list(book));
     }

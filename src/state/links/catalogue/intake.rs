@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::links::Occasion;
-use super::{CatalogueEntry, CatalogueFact, CatalogueItem, EntrySet, Presence, Product};
+use super::{CatalogueEntry, CatalogueFact, CatalogueItem, EntrySet, Presence, Product, Tracking};
 use crate::command::ListingSpec;
 use crate::links::names::Listed;
 use crate::machine::versions::Feature;
@@ -163,6 +163,16 @@ impl State {
             if is_older || is_late {
                 return None;
             }
+        }
+        // A report of all listings has no time, and may be from before a change of who fulfils this one.
+        let is_undated = source == Source::Page && product.version == 0 && known.version > 0;
+        let trackings = known.item.tracking.as_ref().zip(item.tracking.as_ref());
+        let is_switched = trackings.is_some_and(|(known, told)| {
+            (*known == Tracking::Marketplace) != (*told == Tracking::Marketplace)
+        });
+        if is_undated && is_switched && !is_deleted && self.uses(Feature::Locations) {
+            self.want(&key.0, &key.1);
+            return None;
         }
         let version = known.version.max(product.version);
         Some(CatalogueEntry { version, ..known.merged(product, item) })

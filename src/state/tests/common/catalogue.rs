@@ -10,7 +10,7 @@ use state::links::catalogue::{
 
 use super::words::{option, spec, version};
 
-/// A listing: `11=MUG`, then `,variant=101`, `,barcode=4006381333931`, `,parent=10`, `,own`, `,untracked`,
+/// A listing: `11=MUG`, then `,variant=101`, `,barcode=4006381333931`, `,parent=10`, `,own`, `,untracked`, `,fulfilled`,
 /// `,draft`, `,name=Mug`, `,units=5` or `,backorders=yes`.
 fn item(word: &str) -> CatalogueItem {
     let words: Vec<&str> = word.split(',').collect();
@@ -22,6 +22,7 @@ fn item(word: &str) -> CatalogueItem {
     item.tracking = Some(match option(&words, "parent") {
         Some(parent) => Tracking::Parent(parent.into()),
         None if words.contains(&"untracked") => Tracking::Untracked,
+        None if words.contains(&"fulfilled") => Tracking::Marketplace,
         None => Tracking::Own,
     });
     item.sells_at_zero = option(&words, "backorders").map(|allowed| allowed == "yes");

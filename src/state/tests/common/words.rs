@@ -12,6 +12,7 @@ use state::command::{
 };
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS};
+use state::locations::{MirrorFact, MirroredLevel};
 use state::order::{CloseAs, LineImage, OrderTraits, OriginalNumber, Removal};
 use state::stock::escrow::events::{QuotaEventKind, QuotaReservation};
 use state::stock::escrow::{Holder, Size};
@@ -122,6 +123,17 @@ pub fn version(word: &str) -> Millis {
     word.strip_prefix('-').map_or_else(|| START + ms(word), |before| START - ms(before))
 }
 
+/// `fulfilled NUMBER`, or `mirror PLACE v1s MUG*5`.
+fn mirrored(text: &str) -> MirrorFact {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    if words[0] == "fulfilled" {
+        return MirrorFact::Fulfilled(words[1].into());
+    }
+    let rows = words[3..].iter().map(|word| units_of(word));
+    let rows = rows.map(|(sku, free)| MirroredLevel { sku, free }).collect();
+    MirrorFact::Levels { place: words[1].into(), read_at: version(words[2]), rows, unlinked: 0 }
+}
+
 /// A line of a delivery.
 pub fn fact(text: &str) -> Fact {
     match text.split_whitespace().collect::<Vec<_>>()[..] {
@@ -129,6 +141,7 @@ pub fn fact(text: &str) -> Fact {
             let lines = lines.iter().map(|word| image_line(word)).collect();
             image_of(order, version(v), how == "whole", lines)
         }
+        ["fulfilled" | "mirror", ..] => Fact::Mirror(mirrored(text)),
         ["untracked" | "placed", order, ref rest @ ..] => with_traits(order, rest),
         ["copy", order, v, of, ref lines @ ..] => copy(order, version(v), of, lines),
         ["refund", order, v, id, part, how] => {

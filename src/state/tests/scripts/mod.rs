@@ -38,6 +38,7 @@
 //! * `close CHANNEL for=7d`, `open CHANNEL`; `live CHANNEL MUG*5` goes live, and keeps that the channel showed 5;
 //! * `connect CHANNEL`, then `opened CHANNEL shop` or `ledger`; in a delivery, `placed 1 v-70d v1 L1=MUG*2` is an old order, and
 //!   `untracked 1 v1 L1=MUG*2` one of an item that the shop does not track;
+//! * in a delivery, `mirror fba v1s MUG*5` is a reading of stock that the channel keeps, and `fulfilled NUMBER` an order from it;
 //! * queries: `exported`, `wakes` (the next tick of an idle cluster), `show`, `drifts`, `reloads`, `cursor`, `due`, `idle`, `judge`.
 
 use std::collections::BTreeSet;

@@ -213,10 +213,11 @@ fn an_item_that_was_cancelled_alone_wants_what_is_shipped_or_to_be_shipped() {
 #[test]
 fn what_amazon_ships_is_not_counted() {
     let message = change_with(|summary| summary["FulfillmentType"] = "AFN".into());
-    assert!(matches!(of_queue(&message).understood, Understood::Ignored(_)));
+    let number = message["Payload"]["OrderChangeNotification"]["AmazonOrderId"].as_str().unwrap();
+    assert_eq!(of_queue(&message).understood, Understood::fulfilled(number.into()));
     let mut order = api_order("UNSHIPPED", &[]);
     order["fulfillment"]["fulfilledBy"] = "AMAZON".into();
-    assert!(matches!(by_api(&order), Understood::Ignored(_)));
+    assert_eq!(by_api(&order), Understood::fulfilled(order["orderId"].as_str().unwrap().into()));
     // Without this field the answer does not say who ships the order.
     order.as_object_mut().unwrap().remove("fulfillment");
     assert_dead(&by_api(&order), "includedData=FULFILLMENT");

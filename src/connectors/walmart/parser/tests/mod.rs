@@ -197,10 +197,10 @@ fn stock_of_others_does_not_move() {
         |kind: &str| of(&created_with(|message| message["payload"]["shipNodeType"] = kind.into()));
     for kind in ["WFSFulfilled", "3PLFulfilled"] {
         let message = on_order(kind).understood;
-        assert!(matches!(message, Understood::Ignored(_)), "{kind}: {message:?}");
+        assert!(matches!(facts(message)[..], [Fact::Mirror(_)]), "{kind}");
         let mut order = api_order(&[("1", 5, &[("Created", 2)])]);
         order["shipNode"]["type"] = kind.into();
-        assert!(matches!(api_facts(&order), Understood::Ignored(_)));
+        assert!(matches!(facts(api_facts(&order))[..], [Fact::Mirror(_)]), "{kind}");
     }
     facts(on_order("SELLERFULFILLED").understood);
     // The line's own type takes precedence over that of the order.

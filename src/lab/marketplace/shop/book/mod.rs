@@ -289,6 +289,7 @@ pub struct OrderBook {
     /// Its orders by id. A later order has a greater id.
     pub orders: BTreeMap<u64, ShopOrder>,
     pub(crate) moves: BTreeMap<u64, Move>,
+    pub(crate) warehoused: crate::warehoused::WarehousedStock,
     /// More counts of each item.
     pub(crate) extras: Vec<Extra>,
     pub(crate) catalogue: Catalogue,
@@ -322,6 +323,7 @@ impl OrderBook {
             items: items.clone(),
             orders: BTreeMap::new(),
             moves: BTreeMap::new(),
+            warehoused: BTreeMap::new(),
             extras: items
                 .iter()
                 .map(|item| Extra {

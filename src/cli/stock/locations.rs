@@ -1,0 +1,85 @@
+//! `stockraft stock locations`
+
+use clap::Args;
+
+use crate::cli::ask::ask;
+use crate::cli::output::{Rows, cell, headings, show};
+use crate::cli::{CommandError, NodeAddress, one_of};
+use client::ApiCall;
+use model::OpenEnum;
+use model::cluster::Confirmation;
+use model::locations::{LocationChoice, LocationDetails, LocationEdit};
+use model::page::ListPage;
+use model::stock::StockDetails;
+
+#[derive(Args)]
+pub(crate) struct LocationsArgs {
+    /// The location whose kind is set. It may be new.
+    #[arg(requires = "kind")]
+    location: Option<String>,
+    /// Its kind. `automatic` is `managed` while a channel or a feed reports its levels, and else `own`.
+    #[arg(long, requires = "location", value_parser = one_of::<LocationChoice>())]
+    kind: Option<OpenEnum<LocationChoice>>,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+pub(super) async fn run(args: LocationsArgs) -> Result<(), CommandError> {
+    let LocationsArgs { location, kind, target } = args;
+    if let Some((location, kind)) = location.zip(kind) {
+        let call = ApiCall::put(&["v1", "location-kinds", &location]).body(&LocationEdit { kind });
+        ask::<Confirmation>(&target, call).await?;
+    }
+    let all =
+        ask::<ListPage<LocationDetails>>(&target, ApiCall::get(&["v1", "location-kinds"])).await?;
+    show(&target, &all, |all| {
+        let header = headings(&[
+            "location",
+            "kind",
+            "managed_by",
+            "read_only",
+            "for_sale",
+            "available",
+            "read_at",
+            "unlinked",
+            "shops",
+        ]);
+        std::iter::once(header).chain(all.items.iter().map(row)).collect()
+    });
+    Ok(())
+}
+
+fn row(of: &LocationDetails) -> Vec<String> {
+    vec![
+        cell(&of.location),
+        cell(&of.role.kind),
+        cell(&of.role.channel.as_ref().or(of.role.feed.as_ref())),
+        cell(&of.role.read_only),
+        cell(&of.role.for_sale),
+        cell(&of.available),
+        cell(&of.read_at),
+        cell(&of.read_at.as_ref().map(|_| of.unlinked_listings)),
+        cell(&Some(of.shops.join(",")).filter(|shops| !shops.is_empty())),
+    ]
+}
+
+/// A further table with the locations of a SKU, if one of them is not simply the seller's own.
+pub(super) fn of_sku(stock: &StockDetails) -> Rows {
+    if stock.location_kinds.is_empty() {
+        return Rows::new();
+    }
+    let rows = stock.locations.iter().map(|(location, units)| {
+        let role = stock.location_kinds.get(location);
+        let kind = role.map_or("own", |role| role.kind.name());
+        let for_sale = role.is_none_or(|role| role.for_sale);
+        vec![
+            cell(location),
+            cell(&kind),
+            cell(&for_sale),
+            cell(&units.on_hand),
+            cell(&units.available),
+        ]
+    });
+    let header = headings(&["location", "kind", "for_sale", "on_hand", "available"]);
+    [Vec::new(), header].into_iter().chain(rows).collect()
+}

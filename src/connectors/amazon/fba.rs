@@ -1,0 +1,80 @@
+//! Stock in Amazon's warehouses (FBA), by the FBA Inventory API, version 1.
+//!
+//! Amazon lists stock by marketplace. The marketplaces of the European Union share their warehouses, and each lists the same
+//! units. So they are one place.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use channels::managed::ManagedLevel;
+
+use super::orders::AmazonOrders;
+use super::parser::fba::summaries;
+use crate::api::{ApiCall, ApiError};
+use crate::managed::{ManagedPlace, ManagedStock, all_pages};
+
+const PATH: &str = "/fba/inventory/v1/summaries";
+/// Two calls a second are allowed.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// The place that has the stock of a marketplace.
+fn place_of(marketplace: &str) -> String {
+    let network = match marketplace {
+        // Germany, France, Italy, Spain, the Netherlands, Sweden, Poland, Belgium and Ireland.
+        "A1PA6795UKMFR9" | "A13V1IB3VIYZZH" | "APJ6JRA9NG5V4" | "A1RKKUPIHCS9HS"
+        | "A1805IZSGTT6HS" | "A2NODRKZP88ZB9" | "A1C3SOZRARQ6R3" | "AMEN7PMS3EDWL"
+        | "A28R8C7NBKEWEA" => "eu",
+        "A1F83G8C2ARO7P" => "uk",
+        "ATVPDKIKX0DER" => "us",
+        "A2EUQ1WTGCTBG2" => "ca",
+        "A1AM78C64UM0Y8" => "mx",
+        "A2Q3Y263D00KWC" => "br",
+        "A1VC38T7YXB528" => "jp",
+        "A39IBJ37TRP1C6" => "au",
+        other => other,
+    };
+    format!("fba-{network}")
+}
+
+#[async_trait]
+impl ManagedStock for AmazonOrders {
+    async fn places(&self) -> Result<Vec<ManagedPlace>, ApiError> {
+        let mut names: Vec<_> = self.marketplaces.split(',').map(place_of).collect();
+        names.sort();
+        names.dedup();
+        Ok(names.into_iter().map(|name| ManagedPlace { name, is_used: false }).collect())
+    }
+
+    async fn levels(
+        &self,
+        place: &str,
+        listing: Option<&str>,
+    ) -> Result<Vec<ManagedLevel>, ApiError> {
+        let marketplaces: Vec<_> =
+            self.marketplaces.split(',').filter(|id| place_of(id) == place).collect();
+        let mut levels = Vec::new();
+        for (n, marketplace) in marketplaces.into_iter().enumerate() {
+            if n > 0 {
+                tokio::time::sleep(PAUSE).await;
+            }
+            let page = |token: Option<String>| async move {
+                let call = || {
+                    let call = ApiCall::get(PATH)
+                        .query("details", "true")
+                        .query("granularityType", "Marketplace")
+                        .query("granularityId", marketplace)
+                        .query("marketplaceIds", marketplace);
+                    let call = listing.iter().fold(call, |call, sku| call.query("sellerSku", sku));
+                    token.iter().fold(call, |call, token| call.query("nextToken", token))
+                };
+                summaries(&self.account.send(call).await?.success()?).map_err(ApiError::Unreadable)
+            };
+            levels.extend(all_pages(PAUSE, page).await?);
+        }
+        Ok(levels)
+    }
+
+    fn permission(&self) -> &'static str {
+        "Give the application the role Amazon Fulfillment, authorize it again, and enter the new refresh token"
+    }
+}

@@ -1,0 +1,226 @@
+//! Reads the stock that a channel keeps for the seller, and reports the levels that differ from the ledger's.
+//!
+//! Only a whole list is reported. A listing that the list leaves out is asked for alone, and has no units unless that finds some.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use base::Backoff;
+use channels::managed::ManagedLevel;
+use connectors::api::ApiError;
+use connectors::managed::{ManagedPlace, ManagedStock};
+use state::Data;
+use state::channel::connections::Stage;
+use state::command::Fact;
+use state::links::catalogue::{CatalogueEntry, LinkState, Presence, Tracking};
+use state::locations::{MirrorFact, MirroredLevel, mirror_location};
+use state::machine::versions::Feature;
+use tokio::time::{Instant, sleep};
+
+use super::{IDLE, LOOK, PollPause, Poller, fault};
+use crate::inbox::RecordStore;
+use crate::metrics::notes::{ChannelWork, NoteKind};
+use crate::replica::agreed::ClusterView;
+
+/// The time between two readings, and the longest one after a slow reading.
+const EVERY: Duration = Duration::from_secs(300);
+const EVERY_MAX: Duration = Duration::from_secs(900);
+/// The pause after a failure. Each further one doubles it.
+const PAUSE: Duration = Duration::from_secs(10);
+/// Failures in a row after which an outage is reported.
+const FAILURES_MAX: u32 = 3;
+/// Listings that are asked for alone after one list, and the pause before each.
+const OMITTED_MAX: usize = 50;
+const OMITTED_PAUSE: Duration = Duration::from_millis(500);
+/// Levels of one fact.
+const ROWS_MAX: usize = 1_000;
+
+/// The listings that had units at the last reading, by place.
+type StockedListings = BTreeMap<String, BTreeSet<String>>;
+
+/// The ledger's SKU of a listing, if that can have a level at a mirror.
+fn sku_of(data: &Data, channel: &str, listing: &str) -> Option<String> {
+    let entry = data.catalogues.entries.get(&(channel.into(), listing.into()));
+    if entry.is_some_and(|entry| entry.get().link == LinkState::Excluded) {
+        return None;
+    }
+    let sku = data.names.resolve(channel, Some(listing), Some(listing.trim()))?;
+    Some(String::from(data.current_sku(&sku))).filter(|sku| data.can_mirror(sku))
+}
+
+/// The free units by SKU, and the number of listings that have units and no SKU. Goods that several marketplaces or
+/// listings repeat count once.
+fn by_sku(data: &Data, channel: &str, levels: &[ManagedLevel]) -> (BTreeMap<String, i64>, u64) {
+    let (mut goods, mut unlinked) = (BTreeMap::<_, i64>::new(), BTreeSet::new());
+    for level in levels {
+        if let Some(sku) = sku_of(data, channel, &level.listing) {
+            let free = goods.entry((sku, &level.goods)).or_default();
+            *free = level.free.max(*free);
+        } else if level.free > 0 {
+            unlinked.insert(&level.listing);
+        }
+    }
+    let mut sums = BTreeMap::<String, i64>::new();
+    for ((sku, _), free) in goods {
+        *sums.entry(sku).or_default() += free;
+    }
+    (sums, u64::try_from(unlinked.len()).unwrap_or(u64::MAX))
+}
+
+/// The levels that change the ledger. A shop that sells from the mirror alone needs a first count also of 0.
+fn news(data: &Data, location: &str, free: &BTreeMap<String, i64>) -> Vec<MirroredLevel> {
+    let mut shops: Vec<_> = data.shops_at(location).collect();
+    shops.retain(|shop| {
+        data.channels.get(*shop).is_some_and(|of| of.sources_at(None) == [location])
+    });
+    let rows = data.stock.iter().filter_map(|(sku, _)| {
+        let free = free.get(sku.as_str()).copied().unwrap_or(0);
+        let is_listed = shops.iter().any(|shop| data.listed_on(shop, sku).next().is_some());
+        let is_news = data.mirror_difference(sku, location, free) != 0
+            || is_listed && !data.is_counted(sku, location);
+        (is_news && data.can_mirror(sku)).then(|| MirroredLevel { sku: sku.to_string(), free })
+    });
+    rows.collect()
+}
+
+impl<A: ClusterView, S: RecordStore> Poller<A, S> {
+    pub(super) async fn mirror_stock(&self) {
+        let Some(stock) = self.source.managed_stock() else { return };
+        let (name, mut changed) = (self.channel.name.as_str(), self.cluster.watch());
+        let (mut due, mut occasion, mut failures) = (Instant::now(), None, 0);
+        let mut stocked = StockedListings::new();
+        loop {
+            changed.borrow_and_update();
+            let (is_used, catalogue_read) = self.cluster.look(|state| {
+                (state.uses(Feature::Locations), state.data().catalogues.of(name).read)
+            });
+            // A new catalogue may link further listings, and a check for drift covers all quantities.
+            let newest = Some((catalogue_read, self.reconciled()));
+            if !(is_used && self.is_mine()) || self.stage() == Stage::Catalogue {
+                self.measures.notes.set(name, ChannelWork::Mirrors, None);
+            } else if std::mem::replace(&mut occasion, newest) != newest || due <= Instant::now() {
+                let began = Instant::now();
+                let failure = self.read_mirrors(stock, &mut stocked).await.err();
+                failures = if failure.is_some() { failures + 1 } else { 0 };
+                let usual = (began.elapsed() * 2).clamp(EVERY, EVERY_MAX);
+                let retry =
+                    |why: &PollPause| why.pause(Backoff::new(PAUSE, EVERY).delay(failures - 1));
+                due = Instant::now() + failure.as_ref().map_or(usual, retry);
+                let failure = failure.filter(|why| !why.passes() || failures >= FAILURES_MAX);
+                let note =
+                    failure.map(|why| NoteKind::MirrorsFailing(self.advice(stock, &why)).with(why));
+                self.measures.notes.set(name, ChannelWork::Mirrors, note);
+            }
+            sleep(LOOK).await;
+            // Both a change and the timeout lead to another look.
+            let _ = tokio::time::timeout(IDLE, changed.changed()).await;
+        }
+    }
+
+    fn advice(&self, stock: &dyn ManagedStock, why: &PollPause) -> &'static str {
+        match why {
+            PollPause::Api(ApiError::Unauthorised(_)) => stock.permission(),
+            PollPause::Api(error) => fault::cure(self.channel.kind, error),
+            PollPause::Later(_) | PollPause::Endless(_) => "",
+        }
+    }
+
+    /// Reads all places. A seller who uses none may lack the permission, so only the failure of a used place counts.
+    async fn read_mirrors(
+        &self,
+        stock: &dyn ManagedStock,
+        stocked: &mut StockedListings,
+    ) -> Result<(), PollPause> {
+        let places = match stock.places().await {
+            Err(error) => return if self.has_managed_stock() { Err(error.into()) } else { Ok(()) },
+            Ok(places) => places,
+        };
+        let mut outcome = Ok(());
+        for place in places {
+            let listings = stocked.entry(place.name.clone()).or_default();
+            let Err(why) = self.read_mirror(stock, &place, listings).await else { continue };
+            if self.is_in_use(&place) || self.has_fulfilled_listings() {
+                self.failed(&why, "the stock that the channel keeps cannot be read");
+                outcome = Err(why);
+            }
+        }
+        outcome
+    }
+
+    fn is_in_use(&self, place: &ManagedPlace) -> bool {
+        let location = mirror_location(&self.channel.name, &place.name);
+        place.is_used || self.cluster.look(|state| state.data().check_writable(&location).is_err())
+    }
+
+    fn has_managed_stock(&self) -> bool {
+        let name = &self.channel.name;
+        self.cluster.look(|state| {
+            state.data().location_kinds.mirrors.values().any(|mirror| mirror.channel == *name)
+        })
+    }
+
+    fn has_fulfilled_listings(&self) -> bool {
+        let entries = self.cluster.look(|state| state.data().catalogues.entries.clone());
+        let is_fulfilled = |entry: CatalogueEntry| {
+            entry.presence == Presence::Listed && entry.item.tracking == Some(Tracking::Marketplace)
+        };
+        entries.iter().any(|((of, _), entry)| *of == self.channel.name && is_fulfilled(entry.get()))
+    }
+
+    async fn read_mirror(
+        &self,
+        stock: &dyn ManagedStock,
+        place: &ManagedPlace,
+        stocked: &mut BTreeSet<String>,
+    ) -> Result<(), PollPause> {
+        let name = self.channel.name.as_str();
+        let location = mirror_location(name, &place.name);
+        let mut levels = stock.levels(&place.name, None).await?;
+        if !self.is_in_use(place) && levels.iter().all(|level| level.free == 0) {
+            return Ok(());
+        }
+        for listing in self.omitted(&location, &levels, stocked) {
+            sleep(OMITTED_PAUSE).await;
+            let found = stock.levels(&place.name, Some(&listing)).await?;
+            levels.extend(found.into_iter().filter(|level| level.listing == listing));
+        }
+        let data = self.cluster.look(|state| state.data().clone());
+        let (read_at, (free, unlinked)) =
+            (data.now.max((self.clock)()), by_sku(&data, name, &levels));
+        let news = news(&data, &location, &free);
+        drop(data);
+        *stocked = levels.into_iter().filter(|of| of.free > 0).map(|of| of.listing).collect();
+        let mut parts: Vec<_> = news.chunks(ROWS_MAX).map(<[_]>::to_vec).collect();
+        // A reading without news still says that the levels are current.
+        parts.extend(news.is_empty().then(Vec::new));
+        for (n, rows) in parts.into_iter().enumerate() {
+            let fact = MirrorFact::Levels { place: place.name.clone(), read_at, rows, unlinked };
+            let id = format!("mirror:{}:{n}:{}@{read_at}", place.name, self.node);
+            self.note(id, Fact::Mirror(fact)).await?;
+        }
+        Ok(())
+    }
+
+    /// The listings with units that a list leaves out. After a restart, only the ledger's SKUs tell of them.
+    fn omitted(
+        &self,
+        location: &str,
+        levels: &[ManagedLevel],
+        stocked: &BTreeSet<String>,
+    ) -> Vec<String> {
+        let mut missing = stocked.clone();
+        if missing.is_empty() {
+            let data = self.cluster.look(|state| state.data().clone());
+            let (listed, _) = by_sku(&data, &self.channel.name, levels);
+            let skus = data.stock.iter().map(|(sku, _)| sku.as_str());
+            let is_lost = |sku: &&str| {
+                data.mirror_difference(sku, location, 0) < 0 && !listed.contains_key(*sku)
+            };
+            missing.extend(skus.filter(is_lost).map(String::from));
+        }
+        for level in levels {
+            missing.remove(&level.listing);
+        }
+        missing.into_iter().take(OMITTED_MAX).collect()
+    }
+}

@@ -1,0 +1,171 @@
+//! Mirrors: read-only locations that a marketplace or a fulfilment service runs, such as FBA.
+//!
+//! The units that the service calls free become the units on hand. Orders of other shops commit units there as anywhere, and
+//! so stay deducted until they are shipped. Nothing tells whether the service has seen such an order already. So a reading
+//! never takes units that are committed: otherwise each last unit would look oversold, and its order would move to the shelf.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::ledger::MovementKind;
+use crate::limits::{LOCATIONS_MAX, MIRROR_OUTDATED_MS, NAME_LEN_MAX, QUANTITY_MAX};
+use crate::machine::Work;
+use crate::stock::booking::Booking;
+use crate::{Data, Millis, State};
+
+/// A read-only location.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Mirror {
+    /// The channel that reports it.
+    pub channel: String,
+    /// When its newest reading ended.
+    pub read_at: Millis,
+    /// The listings of that reading that have units, and no SKU that can have stock.
+    pub unlinked: u64,
+    /// True once that reading is too old. Its units are then not offered.
+    pub is_outdated: bool,
+}
+
+/// The free units of a SKU at a mirror.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MirroredLevel {
+    /// The ledger's SKU.
+    pub sku: String,
+    /// The units.
+    pub free: i64,
+}
+
+/// News of the stock that a channel keeps for the seller.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MirrorFact {
+    /// A part of a reading.
+    Levels {
+        /// The channel's name of the place.
+        place: String,
+        /// When the reading ended, in cluster time.
+        read_at: Millis,
+        /// The levels that differ from the ledger's.
+        rows: Vec<MirroredLevel>,
+        /// See [`Mirror::unlinked`].
+        unlinked: u64,
+    },
+    /// The order with this id is shipped from such a place, and not by the seller.
+    Fulfilled(String),
+}
+
+/// The location of a place that a channel manages.
+#[must_use]
+pub fn mirror_location(channel: &str, place: &str) -> String {
+    alloc::format!("{channel}/{place}")
+}
+
+impl Data {
+    /// Returns true for a mirror whose last reading is too old.
+    #[must_use]
+    pub fn is_outdated_mirror(&self, location: &str) -> bool {
+        self.location_kinds.mirrors.get(location).is_some_and(|mirror| mirror.is_outdated)
+    }
+
+    /// Returns true if a SKU can have a level at a mirror.
+    #[must_use]
+    pub fn can_mirror(&self, sku: &str) -> bool {
+        self.stock.get(sku).is_some_and(|stock| !stock.status.is_stockless)
+            && self.kits.components(sku).is_none()
+    }
+
+    /// The change of the units on hand that a reading of a mirror causes.
+    #[must_use]
+    pub fn mirror_difference(&self, sku: &str, location: &str, free: i64) -> i64 {
+        let level = self.level(sku, location).unwrap_or_default();
+        let taken = level.on_hand - level.available();
+        free.clamp(0, QUANTITY_MAX).max(taken.min(level.on_hand)) - level.on_hand
+    }
+
+    /// Refuses a change of the units on hand at a mirror.
+    pub fn check_writable(&self, location: &str) -> Result<(), String> {
+        self.location_kinds.mirrors.get(location).map_or(Ok(()), |Mirror { channel, .. }| {
+            Err(alloc::format!("{location:?} is read-only: {channel:?} reports its levels"))
+        })
+    }
+
+    /// When the next mirror becomes outdated, and its location.
+    pub(crate) fn next_outdated(&self) -> Option<(Millis, &String)> {
+        let current = self.location_kinds.mirrors.iter().filter(|(_, of)| !of.is_outdated);
+        current.map(|(at, mirror)| (mirror.read_at + MIRROR_OUTDATED_MS, at)).min()
+    }
+}
+
+impl State {
+    pub(crate) fn mirror_fact(
+        &mut self,
+        work: &mut Work,
+        (channel, delivery): (&str, &str),
+        fact: &MirrorFact,
+    ) -> Result<(), &'static str> {
+        let (place, read_at, rows, unlinked) = match fact {
+            MirrorFact::Fulfilled(order) => {
+                self.note_fulfilled(work, (channel, delivery), order);
+                return Ok(());
+            }
+            MirrorFact::Levels { place, read_at, rows, unlinked } => {
+                (place, work.stamp.now.min(*read_at), rows, *unlinked)
+            }
+        };
+        let (location, kinds) = (mirror_location(channel, place), &mut self.data.location_kinds);
+        let known = kinds.mirrors.get(&location);
+        if location.len() > NAME_LEN_MAX || known.is_none() && kinds.mirrors.len() >= LOCATIONS_MAX
+        {
+            return Err("there are too many read-only locations, or the name is too long");
+        } else if known.is_some_and(|known| read_at < known.read_at) {
+            return Ok(());
+        }
+        let was_outdated = known.is_some_and(|known| known.is_outdated);
+        let is_outdated = read_at + MIRROR_OUTDATED_MS <= work.stamp.now;
+        kinds.stated.remove(&location);
+        let mirror = Mirror { channel: channel.into(), read_at, unlinked, is_outdated };
+        kinds.mirrors.insert(location.clone(), mirror);
+        for MirroredLevel { sku, free } in rows {
+            let sku = String::from(self.data.current_sku(sku));
+            if self.data.can_mirror(&sku) {
+                let booking = Booking {
+                    channel: Some(channel),
+                    is_reported: true,
+                    reason: Some("the channel reports this quantity"),
+                    ..Booking::new(work, MovementKind::Adjustment, &sku, 0, &location, delivery)
+                };
+                self.mirror_level(work, &booking, *free);
+            }
+        }
+        if was_outdated != is_outdated {
+            self.walk(work);
+        }
+        Ok(())
+    }
+
+    /// Books the difference to a reading. A rise is first taken for the units that are on their way there.
+    fn mirror_level(&mut self, work: &mut Work, booking: &Booking<'_>, free: i64) {
+        let Booking { sku, location, .. } = *booking;
+        let mut rest = self.data.mirror_difference(sku, location, free);
+        for (reference, units) in self.data.level(sku, location).unwrap_or_default().incoming {
+            let (kind, quantity) = (MovementKind::Receipt, units.min(rest));
+            let receipt = Booking { kind, quantity, reference: Some(reference.into()), ..*booking };
+            if quantity > 0 && self.write_lines(work, &receipt).is_ok() {
+                rest -= quantity;
+            }
+        }
+        // The level stays within its bounds, and 0 units need no line.
+        let _ = self.write_lines(work, &Booking { quantity: rest, reference: None, ..*booking });
+        self.count_in(work, sku, location);
+    }
+
+    /// Takes the units of the mirror with the oldest reading off sale.
+    pub(crate) fn outdate_mirror(&mut self, work: &mut Work) {
+        let Some(location) = self.data.next_outdated().map(|(_, at)| at.clone()) else { return };
+        if let Some(mirror) = self.data.location_kinds.mirrors.get_mut(&location) {
+            mirror.is_outdated = true;
+        }
+        self.walk(work);
+    }
+}

@@ -1,0 +1,263 @@
+//! Kinds of locations: who manages each, and whether its stock can be sold. `docs/use/locations.md` is the manual.
+//!
+//! `mirror` has the read-only locations. `facts::fulfilled` has the orders that are shipped from them.
+
+mod mirror;
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+
+use serde::{Deserialize, Serialize};
+
+use crate::channel::Channel;
+use crate::erp::ErpFact;
+use crate::limits::LOCATIONS_MAX;
+use crate::machine::Work;
+use crate::machine::versions::Feature;
+use crate::stock::Stock;
+use crate::{Data, Reply, State};
+
+pub use mirror::{Mirror, MirrorFact, MirroredLevel, mirror_location};
+
+/// The kind of a location.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum LocationKind {
+    /// The seller's own stock.
+    Own,
+    /// A channel or a feed reports its levels.
+    Managed,
+    /// A supplier's stock.
+    Supplier,
+    /// Damaged or returned goods.
+    NotForSale,
+}
+
+/// The system that reports the levels of a location.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Manager {
+    /// An ERP or a marketplace, by the name of its channel.
+    Channel(String),
+    /// A feed, by its name.
+    Feed(String),
+}
+
+/// The locations that are not simply the seller's own.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LocationKinds {
+    /// The kinds that a person has set.
+    pub stated: BTreeMap<String, LocationKind>,
+    /// The ERP or feed that last reported each location. It may have been removed since.
+    reporters: BTreeMap<String, Manager>,
+    /// The read-only locations.
+    pub mirrors: BTreeMap<String, Mirror>,
+}
+
+impl LocationKinds {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.stated.is_empty() && self.reporters.is_empty() && self.mirrors.is_empty()
+    }
+
+    /// The names of all these locations. A name may come twice.
+    pub fn names(&self) -> impl Iterator<Item = &String> {
+        self.stated.keys().chain(self.reporters.keys()).chain(self.mirrors.keys())
+    }
+}
+
+impl Data {
+    /// The location of stock for which nobody names one.
+    #[must_use]
+    pub fn default_location(&self) -> &str {
+        self.locations.first().map_or("main", String::as_str)
+    }
+
+    /// The system that reports the levels of a location.
+    #[must_use]
+    pub fn manager_of(&self, location: &str) -> Option<Manager> {
+        if let Some(mirror) = self.location_kinds.mirrors.get(location) {
+            return Some(Manager::Channel(mirror.channel.clone()));
+        }
+        let exists = |manager: &&Manager| match manager {
+            Manager::Channel(name) => self.channels.contains_key(name),
+            Manager::Feed(name) => self.changes.feeds().contains_key(name),
+        };
+        let erp = || {
+            let mut erps = self.channels.iter().filter(|(_, of)| of.definition.shows_on_hand());
+            let erp = erps.find(|(_, of)| of.definition.location == location);
+            erp.map(|(name, _)| Manager::Channel(name.clone()))
+        };
+        self.location_kinds.reporters.get(location).filter(exists).cloned().or_else(erp)
+    }
+
+    /// The kind that a person has set, or else the one that follows from the location's manager.
+    #[must_use]
+    pub fn location_kind(&self, location: &str) -> LocationKind {
+        let derived =
+            || self.manager_of(location).map_or(LocationKind::Own, |_| LocationKind::Managed);
+        self.location_kinds.stated.get(location).copied().unwrap_or_else(derived)
+    }
+
+    fn shops(&self) -> impl Iterator<Item = (&String, &Channel)> {
+        self.channels.iter().filter(|(_, channel)| !channel.definition.shows_on_hand())
+    }
+
+    /// The shops that sell from a location.
+    pub fn shops_at<'a>(&'a self, location: &'a str) -> impl Iterator<Item = &'a String> {
+        let shops = self.shops().filter(move |(_, shop)| shop.locations().any(|at| at == location));
+        shops.map(|(name, _)| name)
+    }
+
+    /// Returns true if the stock at a location counts as stock that can be sold.
+    #[must_use]
+    pub fn is_for_sale(&self, location: &str) -> bool {
+        let is_offered = || self.shops_at(location).next().is_some();
+        self.location_kinds.is_empty()
+            || !self.is_outdated_mirror(location)
+                && match self.location_kind(location) {
+                    LocationKind::Own => true,
+                    // Without a shop, stock is sold by requests, which may draw from any location.
+                    LocationKind::Managed => {
+                        location == self.default_location()
+                            || is_offered()
+                            || self.shops().next().is_none()
+                    }
+                    LocationKind::Supplier => is_offered(),
+                    LocationKind::NotForSale => false,
+                }
+    }
+
+    /// Returns true if a request that names no location may reserve units at this one.
+    pub(crate) fn is_reservable(&self, location: &str) -> bool {
+        let is_listed = self.locations.iter().any(|listed| listed == location);
+        match self.location_kinds.stated.get(location) {
+            Some(LocationKind::NotForSale) => false,
+            Some(LocationKind::Supplier) => is_listed,
+            _ => {
+                !self.is_outdated_mirror(location)
+                    && (is_listed || !self.location_kinds.mirrors.contains_key(location))
+            }
+        }
+    }
+
+    /// Returns true if a SKU's stock at a location counts. A SKU that no listing offers is sold by the marketplace that
+    /// stocks it.
+    #[must_use]
+    pub fn counts_at(&self, sku: &str, stock: &Stock, location: &str) -> bool {
+        let is_sold_there = || {
+            self.location_kinds.mirrors.get(location).is_some_and(|mirror| !mirror.is_outdated)
+                && stock.listings.is_empty()
+                && !self.kits.is_component(sku)
+        };
+        self.is_for_sale(location) || is_sold_there()
+    }
+
+    /// The part of a level's available units that counts. A shortfall counts wherever it is.
+    pub(crate) fn sellable_part(&self, sku: &str, stock: &Stock, at: &str, available: i64) -> i64 {
+        if available <= 0 || self.counts_at(sku, stock, at) { available } else { 0 }
+    }
+
+    /// The available units of a SKU that can be sold, over all locations. A kit has none of its own.
+    #[must_use]
+    pub fn sellable(&self, sku: &str, stock: &Stock) -> i64 {
+        if self.location_kinds.is_empty() {
+            return stock.available();
+        }
+        let levels = stock.levels.texts().zip(stock.units());
+        let parts = levels.map(|(at, units)| self.sellable_part(sku, stock, at, units.available()));
+        parts.fold(0, i64::saturating_add)
+    }
+
+    /// Refuses locations that a shop must not sell from.
+    pub(crate) fn check_for_sale<'a>(
+        &self,
+        mut locations: impl Iterator<Item = &'a String>,
+    ) -> Result<(), String> {
+        match locations.find(|at| self.location_kind(at) == LocationKind::NotForSale) {
+            Some(at) => Err(alloc::format!("{at:?} is not for sale: change its kind first")),
+            None => Ok(()),
+        }
+    }
+}
+
+impl State {
+    /// Sets the kind of a location. `None` lets it follow from the location's manager again. An outdated mirror that gets a
+    /// kind is no longer read-only.
+    pub(crate) fn put_location_kind(
+        &mut self,
+        work: &mut Work,
+        location: &str,
+        kind: Option<LocationKind>,
+    ) -> Reply {
+        let data = &self.data;
+        let location = String::from(data.location_named(location));
+        let (stated, mirror) =
+            (&data.location_kinds.stated, data.location_kinds.mirrors.get(&location));
+        let shop = data.shops_at(&location).next();
+        let why = match (kind, mirror, shop) {
+            (Some(LocationKind::Managed), ..) => {
+                "a location becomes managed when a channel or a feed reports its levels".into()
+            }
+            (Some(_), Some(mirror), _) if !mirror.is_outdated => {
+                alloc::format!("{location:?} is read-only: {:?} reports its levels", mirror.channel)
+            }
+            (Some(LocationKind::NotForSale), _, Some(shop)) => {
+                alloc::format!("{shop:?} sells from {location:?}: change its sells_from first")
+            }
+            (Some(_), ..) if stated.len() >= LOCATIONS_MAX && !stated.contains_key(&location) => {
+                alloc::format!("at most {LOCATIONS_MAX} locations have a kind")
+            }
+            (Some(kind), ..) => {
+                if self.data.location_kinds.mirrors.remove(&location).is_some() {
+                    self.walk(work);
+                }
+                self.note_location(&location);
+                self.data.location_kinds.stated.insert(location, kind);
+                return Reply::Done;
+            }
+            (None, ..) => {
+                self.data.location_kinds.stated.remove(&location);
+                return Reply::Done;
+            }
+        };
+        Reply::Rejected(why)
+    }
+
+    /// Notes that an ERP or a feed has reported a level of a location.
+    pub(crate) fn note_manager(&mut self, location: &str, manager: &Manager) {
+        let is_used = self.uses(Feature::Locations);
+        let reporters = &mut self.data.location_kinds.reporters;
+        let is_news = match reporters.get(location) {
+            Some(known) => known != manager,
+            None => reporters.len() < LOCATIONS_MAX,
+        };
+        if is_used && is_news {
+            reporters.insert(location.into(), manager.clone());
+        }
+    }
+
+    /// Notes the locations whose levels an ERP reports.
+    pub(crate) fn note_erp_locations(&mut self, channel: &str, fact: &ErpFact) {
+        if let ErpFact::OnHand { rows, .. } = fact {
+            let manager = Manager::Channel(channel.into());
+            for row in rows {
+                self.note_manager(&row.location, &manager);
+            }
+        }
+    }
+
+    /// Finds the managers in the levels of an older release.
+    pub(crate) fn find_managers(&mut self) {
+        let data = &self.data;
+        if data.changes.feeds().is_empty() && data.shops().count() == data.channels.len() {
+            return;
+        }
+        let mut found = BTreeMap::new();
+        for (location, level) in data.stock.iter().flat_map(|(_, stock)| stock.levels.iter()) {
+            let feed = level.count.and_then(|count| data.feed_of(count.index)).cloned();
+            let erp = level.compared.map(|compared| Manager::Channel(compared.channel.into()));
+            found.extend(erp.or(feed.map(Manager::Feed)).map(|manager| (location, manager)));
+        }
+        for (location, manager) in found {
+            self.note_manager(&location, &manager);
+        }
+    }
+}
