@@ -313,7 +313,7 @@ pub struct DecidedDrifts {
     pub change: Option<u64>,
 }
 
-/// Stock on hand of which an ERP has another quantity than the ledger, or whose count in the ERP is not taken yet.
+/// Stock of which an ERP has another quantity on hand or free than the ledger, or whose count in the ERP is not taken yet.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct StockDifference {
     pub sku: String,
@@ -325,7 +325,8 @@ pub struct StockDifference {
     /// Since when polls find this difference.
     pub since: String,
     /// `counting`: the ledger takes the ERP's quantity within some polls. `undecided`: no push overwrites it.
-    /// `overruled`: the ledger's quantity counts, and is pushed if pushes are on.
+    /// `overruled`: the ledger's quantity counts, and is pushed if pushes are on. `reserved`: both have the same units on
+    /// hand, and the ERP has reserved some for an order that the ledger does not count.
     #[schema(value_type = String)]
     pub status: OpenEnum<DifferenceStatus>,
     /// The likely cause, with its cure.
@@ -352,6 +353,6 @@ pub struct Decided {
 }
 
 named_enum! { BreakerStatus { Closed = "closed", HalfOpen = "half-open", Open = "open" } }
-named_enum! { DifferenceStatus { Counting = "counting", Undecided = "undecided", Overruled = "overruled" } }
+named_enum! { DifferenceStatus { Counting = "counting", Undecided = "undecided", Overruled = "overruled", Reserved = "reserved" } }
 named_enum! { EditTreatment { Accept = "accept", Ask = "ask", Overwrite = "overwrite" } }
 named_enum! { DriftDecision { Accepted = "accepted", Rejected = "rejected" } }

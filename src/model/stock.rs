@@ -49,6 +49,10 @@ pub struct StockDetails {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(value_type = BTreeMap<String, BTreeMap<String, i64>>)]
     pub quotas: BTreeMap<String, BTreeMap<u64, i64>>,
+    /// The parts of `reserved` that an ERP does not call free. Left out if there are none, and at a past time for a
+    /// location that has changed since.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub blocked: Vec<BlockedUnits>,
     /// The allocation, the pushes and the shown quantity of each channel.
     pub channels: BTreeMap<String, ListingDetails>,
     /// Further listings, if the SKU has several on a channel.
@@ -93,6 +97,25 @@ impl StockDetails {
         self.shortfall - self.backordered.unwrap_or(0)
     }
 }
+
+/// Units that are off sale because an ERP does not call them free.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct BlockedUnits {
+    pub location: String,
+    /// The ERP.
+    pub channel: String,
+    pub units: i64,
+    /// `reserved` without a sales order, `expired`, `archived`, `other` (parts of units, and further reservations), or
+    /// `unexplained`: the ERP has fewer units, or an order that the ledger does not count.
+    #[schema(value_type = String)]
+    pub reason: OpenEnum<BlockedReason>,
+    /// The ERP's name of the document for which they are reserved.
+    pub reference: Option<String>,
+}
+
+named_enum! { BlockedReason {
+    Reserved = "reserved", Expired = "expired", Archived = "archived", Other = "other", Unexplained = "unexplained"
+} }
 
 /// Quantities, in whole units.
 #[derive(Default, Deserialize, Serialize, ToSchema)]

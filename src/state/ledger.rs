@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use crate::erp::ErpLevel;
 use crate::limits::{INCOMING_REFERENCES_MAX, LEVEL_MAX, QUANTITY_MAX};
 use crate::{Id, Millis, PackedMap, Stamp};
 
@@ -36,7 +37,7 @@ pub struct Level {
     pub on_hand: i64,
     /// Sold and not shipped.
     pub committed: i64,
-    /// Reserved for a time.
+    /// Reserved for a time, or [blocked](Self::blocked) by an ERP.
     pub reserved: i64,
     /// Set aside in quotas, from which nodes grant reservations by themselves, and not granted yet.
     pub escrowed: i64,
@@ -59,6 +60,9 @@ pub struct Level {
     /// Log index of the newest event that could not be recorded exactly; 0 without one.
     #[serde(with = "formats::since_4")]
     pub doubted: u64,
+    /// The units that an ERP blocks and expects.
+    #[serde(with = "formats::since_4")]
+    pub erp: Option<Box<ErpLevel>>,
 }
 
 impl Level {
@@ -169,6 +173,9 @@ pub struct Comparison {
     pub is_listed: bool,
     /// Movements of others since both last agreed, oldest first.
     pub others: Vec<OtherMovement>,
+    /// The ERP's movements that were rounded since both last agreed. Each may cause a difference of one unit.
+    #[serde(with = "formats::since_4")]
+    pub rounded: u32,
 }
 
 /// Units that came or left (below zero) without a report of the ERP.
@@ -435,6 +442,8 @@ impl Levels {
         let Movement { quantity, arrived, .. } = *movement;
         let reference = movement.reference.as_deref().unwrap_or_default();
         let mut level = self.entry(movement.location.as_str());
+        // Movements do not say why units were blocked.
+        level.erp = None;
         match movement.kind {
             MovementKind::Hold => level.reserved -= quantity,
             MovementKind::Release => level.reserved += quantity,

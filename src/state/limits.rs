@@ -43,6 +43,8 @@ pub const SOLD_RECIPES_MAX: usize = 8;
 pub const REQUEST_MOVEMENTS_MAX: usize = 1_000;
 /// References of shipments that are on their way to one SKU at one location.
 pub const INCOMING_REFERENCES_MAX: usize = 1_000;
+/// Reservations of an ERP that a level lists, and likewise its expected receipts. Further ones are added up.
+pub const OPEN_MOVES_MAX: usize = 50;
 /// SKUs in one intent.
 pub const INTENT_SKUS_MAX: usize = 250;
 /// Channels of a cluster.

@@ -141,6 +141,7 @@ impl LocatedFinding<'_> {
             Defect::OrderMissing => Code::OrderMissing,
             Defect::OrderDiffers => Code::OrderDiffers,
             Defect::CommittedDiffers => Code::CommittedDiffers,
+            Defect::FreeDiffers => Code::FreeDiffers,
             Defect::NegativeOnHand => Code::NegativeOnHand,
             Defect::SharesDiffer => Code::SharesDiffer,
             Defect::HoldDiffers => Code::HoldDiffers,
@@ -156,6 +157,7 @@ impl LocatedFinding<'_> {
             FindingSubject::Listing(id) | FindingSubject::Order(id) => format!("{channel}/{id}"),
             FindingSubject::OnHand(sku, location) => format!("/on_hand/{sku}/{location}"),
             FindingSubject::Committed(sku, location) => format!("/committed/{sku}/{location}"),
+            FindingSubject::Free(sku, location) => format!("/free/{sku}/{location}"),
             FindingSubject::Shares(sku) => format!("/shares/{sku}"),
         }
     }
@@ -170,7 +172,9 @@ impl LocatedFinding<'_> {
         let goods = sku.as_ref().map(|sku| product(data, sku));
         let (goods, location) = match self.subject {
             FindingSubject::Listing(_) => (goods.or_else(title), None),
-            FindingSubject::OnHand(_, at) | FindingSubject::Committed(_, at) => (goods, Some(at)),
+            FindingSubject::OnHand(_, at)
+            | FindingSubject::Committed(_, at)
+            | FindingSubject::Free(_, at) => (goods, Some(at)),
             FindingSubject::Quantity(_) | FindingSubject::Order(_) | FindingSubject::Shares(_) => {
                 (goods, None)
             }

@@ -32,6 +32,8 @@ const SECOND_LOOK: Duration = Duration::from_secs(3);
 const FOLLOW_UP_PARTS: u32 = 100;
 /// Movements of one SKU that are searched for sales without an order.
 const MOVEMENTS_MAX: usize = 10_000;
+/// How long a connector may take to cancel the copy of an order, whose units the ERP has reserved.
+const COPIED_WITHIN_MS: u64 = 15 * MINUTE_MS;
 
 /// Audits the ledger while this node leads.
 pub(crate) async fn run(admin: &AdminApi) {
@@ -136,6 +138,16 @@ fn compare(data: &Data, open: &[u64], history: &History) -> Result<Findings, His
             {
                 let subject = FindingSubject::OnHand(sku.clone(), location.clone());
                 findings.insert(subject, finding(Defect::NegativeOnHand, level.on_hand, 0));
+            }
+            if let Some(erp) = level.erp.as_deref()
+                && erp.unexplained_since.is_some_and(|since| since + COPIED_WITHIN_MS <= now)
+                // A difference on hand is a drift.
+                && level.compared_with(&erp.channel).is_none_or(|of| of.on_hand >= level.on_hand)
+            {
+                let (subject, free) =
+                    (FindingSubject::Free(sku.clone(), location.clone()), erp.free.units);
+                findings
+                    .insert(subject, finding(Defect::FreeDiffers, free, free + erp.unexplained()));
             }
             let (place, committed) = ((sku.clone(), location), level.committed);
             let ordered = ordered.get(&place).copied().unwrap_or(0);

@@ -69,7 +69,7 @@ fn check(admin: &AdminApi, name: &str) -> Result<(), Problem> {
     }
 }
 
-/// The stock on hand that differs between an ERP and the ledger, as of the last poll.
+/// The stock on hand, or the free stock, that differs between an ERP and the ledger, as of the last poll.
 ///
 /// A difference may be a movement that is still to be reported. One that lasts for 3 minutes is a drift. A page examines
 /// a bounded number of SKUs, so it may be short or empty and still have a `next`.
@@ -101,6 +101,24 @@ pub(crate) async fn differences(
 
 fn difference(channel: &str, sku: &str, location: &str, level: &Level) -> Option<StockDifference> {
     let compared = level.compared_with(channel)?;
+    let erp = level.erp.as_deref().filter(|erp| erp.channel == channel);
+    if let Some(erp) = erp.filter(|_| compared.on_hand == level.on_hand)
+        && let Some(since) = erp.unexplained_since.filter(|_| erp.unexplained() > 0)
+    {
+        return Some(StockDifference {
+            sku: sku.into(),
+            location: location.into(),
+            ledger: level.on_hand,
+            erp: compared.on_hand,
+            since: rfc3339(since),
+            status: DifferenceStatus::Reserved.into(),
+            cause: format!(
+                "the ERP has {} free, {} fewer than the known orders leave, and these are off sale: look at its reservations",
+                erp.free.units,
+                erp.unexplained()
+            ),
+        });
+    }
     let status = match compared {
         Comparison { counted: Some(_), .. } => DifferenceStatus::Counting,
         Comparison { on_hand, .. } if *on_hand == level.on_hand => return None,

@@ -6,12 +6,14 @@ use std::str::FromStr;
 
 use state::Data;
 use state::allocation::Exposures;
+use state::erp::BlockReason;
 use state::ledger::{Booker, Level, Movement};
 use state::limits::KITS_OF_SKU_MAX;
 use state::links::catalogue::Description;
 use state::listing::ListingKey;
 use state::order::OrderLine;
 use state::skus::SkuPosition;
+use state::stock::Stock;
 
 use super::extract::Json;
 use crate::Problem;
@@ -20,7 +22,7 @@ use base::clock::{now_ms, rfc3339};
 use model::cluster::Confirmation;
 use model::locations::LocationType;
 use model::movements::{BookedBy, MovementDetails};
-use model::stock::{AsOf, ListingDetails, StockDetails, UnitsByKind};
+use model::stock::{AsOf, BlockedReason, BlockedUnits, ListingDetails, StockDetails, UnitsByKind};
 use node::leader::poisson::float;
 use node::replica::history::Hash;
 
@@ -161,6 +163,7 @@ pub(crate) fn stock(data: &Data, index: u64, sku: &str) -> Option<StockDetails> 
         total,
         locations,
         quotas,
+        blocked: blocked(stock),
         channels,
         more_listings,
         shortfall,
@@ -180,6 +183,27 @@ pub(crate) fn shortfall(data: &Data, sku: &str, location: &str) -> i64 {
 /// A number that is counted in parts of a whole, to a hundredth.
 pub(crate) fn rounded(parts: i64, whole: f64) -> f64 {
     (float(parts.unsigned_abs()) * 100.0 / whole).round() / 100.0
+}
+
+/// The units of a SKU that an ERP does not call free.
+fn blocked(stock: &Stock) -> Vec<BlockedUnits> {
+    let mut found = Vec::new();
+    for (location, erp) in stock.levels.iter().filter_map(|(at, level)| Some((at, level.erp?))) {
+        for (reason, units) in erp.reasons() {
+            let (reason, reference) = match reason {
+                BlockReason::Reserved(reference) => {
+                    (BlockedReason::Reserved, Some(reference.into()))
+                }
+                BlockReason::Expired => (BlockedReason::Expired, None),
+                BlockReason::Archived => (BlockedReason::Archived, None),
+                BlockReason::Other => (BlockedReason::Other, None),
+                BlockReason::Unexplained => (BlockedReason::Unexplained, None),
+            };
+            let (location, channel) = (location.to_string(), erp.channel.to_string());
+            found.push(BlockedUnits { location, channel, units, reason: reason.into(), reference });
+        }
+    }
+    found
 }
 
 /// The remaining units of quotas, by location and node.

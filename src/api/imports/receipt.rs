@@ -112,7 +112,7 @@ fn compare(
     reading: &mut Reading,
 ) -> Result<(), String> {
     let ReceivedLine { sku, location, arrived: Some(units), .. } = row else { return Ok(()) };
-    let (own, total) = (known.units(delivery), known.total());
+    let (own, total) = (known.units(delivery), known.total() - known.only_in_erp());
     let others = total - own;
     if delivery.is_empty() && others > 0 {
         let so_far =

@@ -92,7 +92,8 @@ pub(crate) async fn check_overwritten(
     if !switch.pushes || switch.overwrite || known.erp.is_none() || !known.definition.fetches {
         return Ok(());
     }
-    let found = differences(target, channel).await?;
+    let mut found = differences(target, channel).await?;
+    found.items.retain(|found| found.status != DifferenceStatus::Reserved);
     if found.items.is_empty() {
         return Ok(());
     }

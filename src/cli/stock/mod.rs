@@ -305,9 +305,7 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
         StockCommand::Get { sku, at, target } => {
             let query = StockQuery { at, ..StockQuery::default() };
             let stock = ask(&target, ApiCall::get(&["v1", "stock", &sku]).query(&query)).await?;
-            show(&target, &stock, |stock| {
-                [levels(std::slice::from_ref(stock)), locations::of_sku(stock)].concat()
-            });
+            show(&target, &stock, |stock| [with_blocked(stock), locations::of_sku(stock)].concat());
         }
         StockCommand::Explain { channel, sku, listing, target } => {
             let call =
@@ -457,6 +455,16 @@ fn levels(skus: &[Answer<StockDetails>]) -> Rows {
             shortfall
         ]
     )
+}
+
+/// The same table of one SKU, and below it the units that an ERP does not call free.
+fn with_blocked(stock: &Answer<StockDetails>) -> Rows {
+    let mut rows = levels(std::slice::from_ref(stock));
+    if !stock.blocked.is_empty() {
+        rows.push(Vec::new());
+        rows.extend(table!(&stock.blocked, [location, channel, units, reason, reference]));
+    }
+    rows
 }
 
 /// The same table, with the pace and the texts of each SKU. The name comes last, because it has spaces.

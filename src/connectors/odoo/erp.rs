@@ -19,7 +19,7 @@ use super::{Odoo, named};
 use crate::api::ApiError;
 use crate::odoo::parser::deliveries::{self, Delivery};
 use crate::odoo::parser::sales::{self, Sale};
-use crate::odoo::parser::{MOVE_ID, MoveSettings, kits, poll};
+use crate::odoo::parser::{MOVE_ID, MoveSettings, kits, poll, stock};
 use crate::source::CountedSince;
 
 /// A database with its settings.
@@ -143,8 +143,8 @@ impl OdooErp {
             }
             "quants" => {
                 let listed = odoo.products(after).await?;
-                let quants = odoo.quants(known, &listed.body).await?;
-                (poll::stock(&listed.body, &quants, known), listed.next, None)
+                let lists = odoo.stock_lists(known, listed.body).await?;
+                (stock::read(&lists, known), listed.next, None)
             }
             _ => return Err(ApiError::Refused("no such page".into())),
         };

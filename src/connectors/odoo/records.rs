@@ -19,6 +19,7 @@ use crate::api::{ApiError, ChangesPage, check_page};
 use crate::odoo::parser::deliveries::DeliveryLists;
 use crate::odoo::parser::kits::{KitLists, LINE_VARIANTS, VARIANT};
 use crate::odoo::parser::sales::{REFERENCES, SaleLists};
+use crate::odoo::parser::stock::StockLists;
 use crate::odoo::parser::{MoveSettings as Known, is_unplanned};
 
 /// Records on one page.
@@ -43,6 +44,20 @@ const MOVE: [&str; 13] = [
     "origin_returned_move_id",
     "date",
     "write_date",
+];
+
+/// The fields of an open `stock.move` that all versions have.
+const OPEN_MOVE: [&str; 10] = [
+    "product_id",
+    "product_uom_qty",
+    "product_qty",
+    "location_id",
+    "location_dest_id",
+    "move_dest_ids",
+    "sale_line_id",
+    "origin",
+    "reference",
+    "origin_returned_move_id",
 ];
 
 impl Odoo {
@@ -142,11 +157,15 @@ impl Odoo {
 
     /// Returns true if the database has the module Manufacturing, and with it kits.
     pub(super) async fn has_kits(&self) -> Result<bool, ApiError> {
-        let asked = json!({ "allfields": ["is_kits"], "attributes": ["type"] });
-        let answer =
-            self.call(self.session().await?, "product.product", "fields_get", &asked).await?;
+        Ok(!self.fields("product.product", &["is_kits"]).await?.is_empty())
+    }
+
+    /// Those of some fields that a model has. Modules add fields.
+    async fn fields<'a>(&self, model: &str, names: &[&'a str]) -> Result<Vec<&'a str>, ApiError> {
+        let asked = json!({ "allfields": names, "attributes": ["type"] });
+        let answer = self.call(self.session().await?, model, "fields_get", &asked).await?;
         let fields: Value = serde_json::from_slice(&answer.success()?).unwrap_or_default();
-        Ok(fields.get("is_kits").is_some())
+        Ok(names.iter().copied().filter(|name| fields.get(name).is_some()).collect())
     }
 
     /// All records that are needed to parse the kits.
@@ -212,8 +231,55 @@ impl Odoo {
         self.page("product.product", &[], &fields, page, PRODUCTS).await
     }
 
+    /// All records that are needed to parse the stock of some products. Inventory / User may read them all.
+    pub(super) async fn stock_lists(
+        &self,
+        known: &Known,
+        products: Bytes,
+    ) -> Result<StockLists<Bytes>, ApiError> {
+        let quants = self.quants(known, &products).await?;
+        let expired = self.expired(&quants).await?;
+        let domain = json!([
+            ["product_id", "in", named(&products, "id")?],
+            ["state", "in", ["waiting", "confirmed", "partially_available", "assigned"]],
+            "|",
+            ["location_id.usage", "in", ["internal", "supplier", "transit"]],
+            ["location_id", "in", known.locations.keys().collect::<Vec<_>>()],
+        ]);
+        let version = self.session().await?.version;
+        let fields: Vec<&str> = OPEN_MOVE
+            .into_iter()
+            .chain([version.reserved_units()])
+            .chain(version.last_location())
+            .collect();
+        let asked = json!({ "domain": domain, "fields": fields, "order": "id" });
+        let moves = self.search("stock.move", &asked).await?;
+        Ok(StockLists { products, quants, expired, moves })
+    }
+
+    /// Those of some quants whose lots are past their removal date or their expiration date.
+    async fn expired(&self, quants: &[u8]) -> Result<Bytes, ApiError> {
+        let quants = records(quants)?;
+        let of_lots = quants.iter().filter(|quant| quant.get("lot_id").and_then(id).is_some());
+        let products: BTreeSet<u64> = of_lots.filter_map(|of| id(of.get("product_id")?)).collect();
+        // The module Expiration Dates adds the fields. Older versions have only the first.
+        let dates = ["removal_date", "expiration_date"];
+        let dates = if products.is_empty() {
+            Vec::new()
+        } else {
+            self.fields("stock.quant", &dates).await?
+        };
+        if dates.is_empty() {
+            return Ok(Bytes::from_static(b"[]"));
+        }
+        let mut domain = vec![json!(["product_id", "in", products])];
+        domain.extend(dates.iter().skip(1).map(|_| json!("|")));
+        domain.extend(dates.iter().map(|date| json!([date, "<=", since(clock::now_ms())])));
+        self.search("stock.quant", &json!({ "domain": domain, "fields": ["id"] })).await
+    }
+
     /// The whole stock of some products, as `stock.quant`s. Stock that is gone has no record.
-    pub(super) async fn quants(&self, known: &Known, products: &[u8]) -> Result<Bytes, ApiError> {
+    async fn quants(&self, known: &Known, products: &[u8]) -> Result<Bytes, ApiError> {
         // The config may name locations for goods in transit or in production.
         let named_ones: Vec<&u64> = known.locations.keys().collect();
         let asked = json!({
@@ -221,7 +287,7 @@ impl Odoo {
                 ["product_id", "in", named(products, "id")?],
                 "|", ["location_id.usage", "=", "internal"], ["location_id", "in", named_ones],
             ],
-            "fields": ["product_id", "location_id", "quantity", "write_date"],
+            "fields": ["product_id", "location_id", "lot_id", "quantity", "reserved_quantity", "write_date"],
             "order": "id",
         });
         self.search("stock.quant", &asked).await

@@ -41,6 +41,11 @@ impl Version {
         if self < Self(17, 0) { "quantity_done" } else { "quantity" }
     }
 
+    /// The field of an open `stock.move` with the units that are reserved for it, in its own unit of measure.
+    pub(super) fn reserved_units(self) -> &'static str {
+        if self < Self(17, 0) { "reserved_availability" } else { "quantity" }
+    }
+
     /// Returns true if a move may have moved more than its demand says. Until Odoo 16 the demand is adjusted.
     pub(super) fn has_unplanned(self) -> bool {
         self >= Self(17, 0)

@@ -6,6 +6,7 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 use state::command::Fact;
 
+use crate::odoo::parser::stock::StockLists;
 use crate::odoo::parser::tests::database::settings;
 use crate::tests::common::{golden, parsed};
 use crate::tests::payloads::{facts, sample, sample_json, shown};
@@ -51,7 +52,9 @@ fn samples_mean_what_they_meant() {
     let moves =
         odoo::parser::poll::moves(moves.to_string().as_bytes(), b"[]", &settings()).unwrap();
     golden("odoo", MOVES, &shown(&moves));
-    let quants = odoo::parser::poll::stock(b"[]", &sample("odoo", QUANTS), &settings()).unwrap();
+    let (quants, none) = (sample("odoo", QUANTS), &b"[]"[..]);
+    let lists = StockLists { products: none, quants: &quants[..], expired: none, moves: none };
+    let quants = odoo::parser::stock::read(&lists, &settings()).unwrap();
     golden("odoo", QUANTS, &shown(&quants));
     let parsed = [&WEBHOOKS[..], &[MOVES, QUANTS]].concat();
     crate::tests::payloads::assert_all_named("odoo", &parsed, &NOT_PARSED);
@@ -140,7 +143,8 @@ proptest! {
             of_odoo(bytes);
             of_generic(bytes);
             let _ = odoo::parser::poll::moves(bytes, bytes, &settings());
-            let _ = odoo::parser::poll::stock(bytes, bytes, &settings());
+            let lists = StockLists { products: bytes, quants: bytes, expired: bytes, moves: bytes };
+            let _ = odoo::parser::stock::read(&lists, &settings());
             let lists = odoo::parser::sales::SaleLists { orders: bytes, lines: bytes, moves: bytes, picked: bytes };
             let _ = odoo::parser::sales::read(&lists, &settings(), 0);
         };

@@ -535,6 +535,9 @@ codes! {
     CommittedDiffers = committed_differs(product, location, found, expected): Mismatch, Warning, OpenSku,
         "{product} has {found:unit} committed at {location}, and its open orders have {expected}.",
         "If an order was shipped or cancelled by hand, close it as booked. Otherwise record a sale or a cancellation of the difference.";
+    FreeDiffers = free_differs(product, location, found, expected): Mismatch, Warning, OpenSku,
+        "The ERP has {found:unit} of {product} free at {location}, and the known orders leave {expected}. The difference is off sale.",
+        "Look at the product's reservations in the ERP. Cancel those of orders that have ended, and retry orders that failed here.";
     NegativeOnHand = negative_on_hand(product, location, found): Mismatch, Warning, OpenSku,
         "{product} has {found} on hand at {location}: more was shipped than was there.",
         "Count it, or record the missing receipt.";

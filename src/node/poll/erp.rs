@@ -21,8 +21,11 @@ use crate::replica::agreed::ClusterView;
 
 /// Kits whose faults one note names.
 const NAMED_MAX: usize = 5;
-/// Quantities of one fact.
+/// Quantities and open moves of one fact.
 const ROWS_MAX: usize = 1_000;
+
+/// Quantities by SKU and location.
+type SkuRows<'a> = BTreeMap<(String, &'a String), OnHand>;
 
 /// Moves the quantities on hand from the records of a page to their poll.
 pub(super) fn take_on_hand(records: &mut Vec<PolledRecord>, round: &mut PollRound) {
@@ -36,20 +39,50 @@ pub(super) fn take_on_hand(records: &mut Vec<PolledRecord>, round: &mut PollRoun
 }
 
 /// Adds up the products that stand for one SKU, such as an archived one and its successor. A sum names the mapped one.
-fn by_sku<'a>(data: &Data, channel: &str, rows: impl Iterator<Item = &'a OnHand>) -> Vec<OnHand> {
-    let mut sums: BTreeMap<(String, &String), OnHand> = BTreeMap::new();
+fn by_sku<'a>(data: &Data, channel: &str, rows: impl Iterator<Item = &'a OnHand>) -> SkuRows<'a> {
+    let mut sums = SkuRows::new();
     for row in rows {
         let sku = data.names.resolve(channel, Some(&row.listing), row.sku.as_deref());
         let Some(sku) = sku else { continue };
         let is_mapped =
             data.listed_on(channel, &sku).any(|(_, of)| of.get().spec.id == row.listing);
-        let sum = sums.entry((sku, &row.location)).or_insert(OnHand { units: 0, ..row.clone() });
-        sum.units = sum.units.saturating_add(row.units);
+        let add = |sum: &mut OnHand| {
+            sum.units = sum.units.saturating_add(row.units);
+            if let Some((free, more)) = sum.free.as_mut().zip(row.free.as_ref()) {
+                free.add(more);
+            }
+        };
+        let sum = sums.entry((sku, &row.location)).and_modify(add).or_insert_with(|| row.clone());
         if is_mapped {
             sum.listing.clone_from(&row.listing);
         }
     }
-    sums.into_values().collect()
+    sums
+}
+
+/// The levels that follow an ERP, and for which it has no product or no location any more.
+fn unreported(data: &Data, channel: &str, rows: &SkuRows<'_>) -> Vec<(String, String)> {
+    let mut found = Vec::new();
+    for (sku, stock) in data.stock.iter() {
+        let levels = stock.levels.iter();
+        let own =
+            levels.filter(|(_, of)| of.erp.as_ref().is_some_and(|erp| erp.channel == channel));
+        found.extend(own.map(|(location, _)| (sku.to_string(), location.to_string())));
+    }
+    let is_reported = |(sku, at): &(String, String)| rows.contains_key(&(sku.clone(), at));
+    found.into_iter().filter(|level| !is_reported(level)).take(ROWS_MAX).collect()
+}
+
+/// Takes the rows of one fact.
+fn next_rows(rows: &mut impl Iterator<Item = OnHand>) -> Vec<OnHand> {
+    let (mut some, mut size) = (Vec::new(), 0);
+    while size < ROWS_MAX
+        && let Some(row) = rows.next()
+    {
+        size += 1 + row.free.as_ref().map_or(0, |of| of.reservations.len() + of.incoming.len());
+        some.push(row);
+    }
+    some
 }
 
 /// The SKU of a kit that the ledger knows, with the components that it must get, or why it cannot. `None` if it has
@@ -81,18 +114,23 @@ fn change_of(data: &Data, channel: &str, kit: &Kit) -> Option<(String, Result<Pa
 }
 
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
-    /// Stores the quantities that can change a comparison.
+    /// Stores the quantities that can change the ledger.
     pub(super) async fn tell_on_hand(&self, round: &PollRound) -> Result<(), AcceptError> {
         if round.on_hand.is_empty() {
             return Ok(());
         }
         let (name, began) = (&self.channel.name, round.agreed);
         let data = self.cluster.look(|state| state.data().clone());
-        for some in by_sku(&data, name, round.on_hand.values()).chunks(ROWS_MAX) {
-            let rows: Vec<OnHand> = self.cluster.look(|state| {
-                let is_news = |row: &&OnHand| state.compared_sku(name, row, began).is_some();
-                some.iter().filter(is_news).cloned().collect()
-            });
+        let all = by_sku(&data, name, round.on_hand.values());
+        let levels = unreported(&data, name, &all);
+        if !levels.is_empty() {
+            let id = format!("unreported:{}", (self.clock)());
+            self.note(id, Fact::Erp(ErpFact::Unreported(levels))).await?;
+        }
+        let mut all = all.into_values().peekable();
+        while all.peek().is_some() {
+            let mut rows = next_rows(&mut all);
+            self.cluster.look(|state| rows.retain(|row| state.is_stock_news(name, row, began)));
             let Some(first) = rows.first() else { continue };
             let id = format!("on-hand:{}@{}:{}", first.listing, first.location, (self.clock)());
             self.note(id, Fact::Erp(ErpFact::OnHand { began, rows })).await?;

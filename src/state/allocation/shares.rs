@@ -254,16 +254,21 @@ impl State {
     /// Does the next part of a walk. It takes whole buckets, so a few more SKUs than [`limits::WALKED_SKUS_MAX`].
     pub(crate) fn continue_sku_walk(&mut self, work: &mut Work) {
         let Some(mut walk) = self.data.walk else { return };
+        let has_removals = !self.data.former.is_empty()
+            || self.data.channels.values().any(|channel| channel.leaving.is_some());
         let mut count = 0;
         while count < limits::WALKED_SKUS_MAX {
             let Some(skus) = self.data.stock.keys_in(walk.bucket) else {
                 work.walked = true;
                 return;
             };
-            for sku in skus {
+            for sku in skus.cloned().collect::<Vec<_>>() {
                 count += 1;
-                work.shares.full.insert(sku.clone());
-                work.touch(sku, None);
+                if has_removals {
+                    self.end_levels_of_removed_erps(work, &sku);
+                }
+                work.touch(&sku, None);
+                work.shares.full.insert(sku);
             }
             walk.bucket += 1;
         }

@@ -21,6 +21,8 @@ pub enum FindingSubject {
     Committed(Id, Id),
     /// The shares of a split SKU.
     Shares(Id),
+    /// The free units of a SKU at a location of an ERP.
+    Free(Id, Id),
 }
 
 /// A difference that an audit saw twice.
@@ -74,6 +76,8 @@ pub enum Defect {
     SharesDiffer,
     /// The channel holds other units for an unpaid order than are off sale elsewhere.
     HoldDiffers,
+    /// An ERP has fewer free units than the ledger's orders and its own reservations explain.
+    FreeDiffers,
 }
 
 /// The sync engine's reason for a wrong quantity. It chooses the advice, and never hides a finding.

@@ -1,5 +1,7 @@
 //! Goods that are received against a reference, such as a purchase order. A file gives totals, and only their
 //! difference from the totals so far is booked. Units that are expected and have not arrived are incoming.
+//!
+//! A file and an ERP may both report the same goods. So the larger of their totals counts.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -22,6 +24,8 @@ use crate::{Id, Millis, MovementOutcome, Packed};
 
 /// The delivery of the units that single movements have received.
 const SINGLE: &str = "without a file";
+/// The delivery of the units that an ERP has received beyond those of files.
+const IN_ERP: &str = "received in the ERP";
 
 /// The goods of one reference.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -121,10 +125,20 @@ impl Arrival {
 }
 
 /// The units that single movements have received of a SKU at a location, under one reference.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SingleReceipts {
     units: i64,
     pub(super) kept_until: Millis,
+    /// The units that an ERP has received. They are no part of `units`.
+    #[serde(with = "formats::since_4")]
+    in_erp: i64,
+}
+
+impl SingleReceipts {
+    const fn add(&mut self, more: Self) {
+        self.units = self.units.saturating_add(more.units);
+        self.in_erp = self.in_erp.saturating_add(more.in_erp);
+    }
 }
 
 fn single_key([reference, sku, location]: [&str; 3]) -> Id {
@@ -154,7 +168,13 @@ impl ReceiptLine {
     /// The units that files have received.
     #[must_use]
     pub fn of_files(&self) -> i64 {
-        self.total() - self.units(SINGLE)
+        self.total() - self.units(SINGLE) - self.only_in_erp()
+    }
+
+    /// The units that an ERP has received, and no file has yet.
+    #[must_use]
+    pub fn only_in_erp(&self) -> i64 {
+        self.units(IN_ERP)
     }
 
     /// The units of one delivery.
@@ -177,16 +197,16 @@ impl Changes {
 
     /// Notes units that a single movement has received under a reference, for a SKU at a location.
     pub(crate) fn note_single(&mut self, now: Millis, place: [&str; 3], units: i64) {
-        let (key, kept_until) = (single_key(place), now + RECEIPT_KEEP_MS);
+        let kept_until = now + RECEIPT_KEEP_MS;
+        self.add_single(single_key(place), SingleReceipts { units, kept_until, in_erp: 0 });
+    }
+
+    fn add_single(&mut self, key: Id, more: SingleReceipts) {
         if let Some(known) = self.singles.get_mut(&key) {
-            *known = SingleReceipts { units: known.units.saturating_add(units), kept_until };
-        } else if units > 0 {
-            self.singles.insert(
-                key,
-                SingleReceipts { units, kept_until },
-                kept_until,
-                RECEIPTS_MAX,
-            );
+            known.add(more);
+            known.kept_until = more.kept_until;
+        } else if more.units > 0 || more.in_erp > 0 {
+            self.singles.insert(key, more, more.kept_until, RECEIPTS_MAX);
         }
     }
 
@@ -199,7 +219,7 @@ impl Changes {
             let Some(moved) = self.singles.remove(&key) else { continue };
             let key = Id::from(key.replacen(&from, &into, 1));
             match self.singles.get_mut(&key) {
-                Some(known) => known.units = known.units.saturating_add(moved.units),
+                Some(known) => known.add(moved),
                 None => drop(self.singles.insert(key, moved, moved.kept_until, RECEIPTS_MAX)),
             }
         }
@@ -207,8 +227,12 @@ impl Changes {
 
     /// Adds such units to the line of a reference, SKU and location.
     pub fn add_singles(&self, place: [&str; 3], line: &mut ReceiptLine) {
-        let units = self.singles.get(&single_key(place)).map_or(0, |singles| singles.units);
-        line.arrived.insert(SINGLE.into(), Arrival { units, ..Arrival::default() });
+        let singles = self.singles.get(&single_key(place)).copied().unwrap_or_default();
+        line.arrived.insert(SINGLE.into(), Arrival { units: singles.units, ..Arrival::default() });
+        if singles.in_erp > 0 {
+            let units = singles.in_erp.saturating_sub(line.of_files());
+            line.arrived.insert(IN_ERP.into(), Arrival { units, ..Arrival::default() });
+        }
         line.arrived.retain(|_, arrival| arrival.units > 0);
     }
 
@@ -265,6 +289,18 @@ impl Data {
 }
 
 impl State {
+    /// Notes units that an ERP has received under a reference, for a SKU at a location. Returns those that no file has booked.
+    pub(crate) fn note_erp_receipt(&mut self, place: [&str; 3], units: i64) -> i64 {
+        let [reference, sku, location] = place;
+        let mut receipt = self.data.changes.receipt(reference).unwrap_or_default();
+        receipt.follow(&self.data.names.renames);
+        let line = receipt.lines.get(&(sku.into(), location.into()));
+        let (key, kept_until) = (single_key(place), self.data.now + RECEIPT_KEEP_MS);
+        let known = self.data.changes.singles.get(&key).map_or(0, |singles| singles.in_erp);
+        self.data.changes.add_single(key, SingleReceipts { units: 0, kept_until, in_erp: units });
+        units - line.map_or(0, ReceiptLine::of_files).saturating_sub(known).clamp(0, units)
+    }
+
     pub(super) fn receive(
         &mut self,
         work: &mut Work,
@@ -344,9 +380,15 @@ impl State {
         let expected = expected.or(announced).or(line.expected);
         if let Some(units) = *arrived {
             let mut arrival = line.arrived.get(delivery).cloned().unwrap_or_default();
-            let receipt = booking(work, MovementKind::Receipt, units - arrival.units);
+            let mut next = line.clone();
+            next.arrived.entry(delivery.into()).or_default().units = units;
+            self.data.changes.add_singles([reference, sku, location], &mut next);
+            let more = units - arrival.units + next.only_in_erp() - line.only_in_erp();
+            let receipt = booking(work, MovementKind::Receipt, more);
             self.change_arrival(work, &receipt, &mut arrival, done)?;
             line.arrived.insert(delivery.into(), Arrival { units, ..arrival });
+            line.arrived.remove(IN_ERP);
+            line.arrived.extend(next.arrived.remove_entry(IN_ERP));
             line.arrived.retain(|_, arrival| arrival.units > 0);
         }
         if let Some(expected) = expected {

@@ -5,6 +5,7 @@
 //!
 //! - After a count in the ERP, the ledger takes the ERP's quantity. The count's own movement is only the difference to
 //!   what the ERP had before, and the ledger may have had another quantity.
+//! - After movements of parts of units, the ledger takes a difference that their rounding explains.
 //! - Otherwise it is a [drift](crate::sync::drift) once it has lasted so long that no report of a shipment is still to come.
 
 use alloc::string::{String, ToString};
@@ -12,7 +13,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::ErpChannel;
+use super::{ErpChannel, FreeStock};
 use crate::channel::Channel;
 use crate::ledger::{Comparison, Level, LevelCount, MovementKind, OtherMovement};
 use crate::limits::{COUNT_POLLS_MS, LEVEL_MAX, LISTED_WITHIN_MS, OTHER_MOVEMENTS_MAX};
@@ -33,8 +34,11 @@ pub struct OnHand {
     pub sku: Option<String>,
     /// The ledger's location.
     pub location: String,
-    /// Units, reserved or not.
+    /// Units, reserved or not, rounded down.
     pub units: i64,
+    /// How many of them are free, and why the others are not.
+    #[serde(with = "formats::since_4")]
+    pub free: Option<FreeStock>,
 }
 
 /// The likely cause of a difference.
@@ -64,6 +68,13 @@ impl Comparison {
         self.others.iter().map(|other| other.units).fold(0, i64::saturating_add)
     }
 
+    /// The difference, if rounded movements explain it. Movements of others are no part of it, unless the ERP gets them too.
+    fn rounding_error(&self, erp: &Channel) -> Option<i64> {
+        let others = if erp.gets_others() { 0 } else { self.others_sum() };
+        let units = self.units.saturating_add(others);
+        (self.rounded > 0 && units.unsigned_abs() <= u64::from(self.rounded)).then_some(units)
+    }
+
     const fn is_overruled(&self, erp: &ErpChannel) -> bool {
         self.is_disputed && self.since <= erp.overruled
     }
@@ -71,6 +82,13 @@ impl Comparison {
     /// Returns true if a poll that began at this time and finds the same difference makes it a drift.
     const fn has_lasted(&self, began: Millis) -> bool {
         self.is_disputed && !self.is_listed && self.since + LISTED_WITHIN_MS <= began
+    }
+}
+
+impl Channel {
+    /// Returns true for an ERP that gets the movements of other channels, as pushes or as deliveries.
+    fn gets_others(&self) -> bool {
+        self.definition.is_told() || self.erp.delivers
     }
 }
 
@@ -109,9 +127,13 @@ impl Data {
 }
 
 impl State {
-    /// The SKU of a row, if the row can change its comparison. A node leaves the other rows out of the log.
-    #[must_use]
-    pub fn compared_sku(&self, channel: &str, row: &OnHand, began: Millis) -> Option<String> {
+    /// The SKU of a row, if the row can change its comparison.
+    pub(super) fn compared_sku(
+        &self,
+        channel: &str,
+        row: &OnHand,
+        began: Millis,
+    ) -> Option<String> {
         let data = &self.data;
         let known = data.channels.get(channel).filter(|of| of.definition.shows_on_hand())?;
         let sku = data.names.resolve(channel, Some(&row.listing), row.sku.as_deref())?;
@@ -129,6 +151,7 @@ impl State {
                     (compared.on_hand, compared.units)
                         != (row.units, row.units.saturating_sub(level.on_hand))
                         || compared.counted.is_some()
+                        || compared.rounding_error(known).is_some()
                         || compared.has_lasted(began)
                         || compared.is_overruled(&known.erp)
                 }
@@ -167,10 +190,15 @@ impl State {
             (compared.clone(), is_same)
         });
         let place = (ListingKey::of_location(channel, location), Id::from(sku.as_str()));
+        let known = self.data.channels.get(channel);
+        let error = known.and_then(|known| compared.rounding_error(known));
+        let (is_rounded, error) = (error.is_some(), error.unwrap_or(0));
         match compared.counted {
             Some(at) if is_same => self.take_count(work, &place, location, at),
             Some(at) if now < at + COUNT_POLLS_MS => self.ask_for_poll(channel, now),
             None if is_opening => self.note_count(channel, &sku, location, now),
+            None if is_rounded && is_same => self.correct_rounding(work, &place, location, error),
+            None if is_rounded => self.ask_for_poll(channel, now),
             None if units == 0 => {
                 self.comparison(channel, &sku, location, |compared| compared.others.clear());
                 self.data.drifts.forget(&place);
@@ -225,7 +253,46 @@ impl State {
         }
     }
 
-    fn ask_for_poll(&mut self, channel: &str, now: Millis) {
+    /// Notes once that a movement of a product was rounded.
+    pub(crate) fn note_rounded(
+        &mut self,
+        work: &Work,
+        (channel, id): (&str, &str),
+        (listing, code): (&str, Option<&str>),
+        location: &str,
+    ) {
+        let sku = self.data.names.resolve(channel, Some(listing), code);
+        let Some(sku) = sku.filter(|sku| self.data.stock.get(sku.as_str()).is_some()) else {
+            return;
+        };
+        if self.told(channel, id).is_none() && self.data.is_comparable(channel, listing, &sku) {
+            self.note_told(work, channel, id, true);
+            self.comparison(channel, &sku, location, |compared| {
+                compared.rounded = compared.rounded.saturating_add(1);
+            });
+        }
+    }
+
+    /// Books the units to which the parts of rounded movements add up.
+    fn correct_rounding(&mut self, work: &mut Work, place: &Place, location: &str, units: i64) {
+        let (channel, sku) = (place.0.channel(), place.1.as_str());
+        self.comparison(channel, sku, location, |compared| {
+            (compared.units, compared.rounded) = (compared.units - units, 0);
+            compared.is_disputed &= compared.units != 0;
+        });
+        let cause = alloc::format!("{channel}:stock");
+        let booking = Booking {
+            channel: Some(channel),
+            is_reported: true,
+            reason: Some("parts of units were moved in the ERP"),
+            ..Booking::new(work, MovementKind::Adjustment, sku, units, location, &cause)
+        };
+        if units != 0 && self.book_and_hear(work, &booking).is_ok() {
+            self.data.drifts.forget(place);
+        }
+    }
+
+    pub(super) fn ask_for_poll(&mut self, channel: &str, now: Millis) {
         if let Some(known) = self.data.channels.get_mut(channel) {
             known.erp.poll_at = now;
         }
@@ -234,8 +301,7 @@ impl State {
     /// Sets a level to the ERP's quantity. Movements of others after the count stay, unless the ERP gets them too.
     fn take_count(&mut self, work: &mut Work, place: &Place, location: &str, at: Millis) {
         let (channel, sku) = (place.0.channel(), place.1.as_str());
-        let gets_others = |known: &Channel| known.definition.is_told() || known.erp.delivers;
-        let gets_others = self.data.channels.get(channel).is_some_and(gets_others);
+        let gets_others = self.data.channels.get(channel).is_some_and(Channel::gets_others);
         // An ERP that gets the movements of others also gets the late ones, so its count does not include them.
         let is_timed = !gets_others && self.uses(Feature::Counts);
         let is_newer = |count: LevelCount| count.at / 1_000 > at / 1_000;
@@ -249,6 +315,7 @@ impl State {
             let quantity = compared.units + later;
             // The next poll finds what is left of the difference.
             (compared.units, compared.counted, compared.is_listed) = (0, None, false);
+            compared.rounded = 0;
             quantity
         });
         let cause = alloc::format!("{channel}:count@{at}");
@@ -272,10 +339,14 @@ impl State {
 
     /// Notes that the ledger's quantity is the right one, because a person has counted it or says so.
     pub(crate) fn end_dispute(&mut self, work: &mut Work, sku: &str, location: &str) {
-        let compared = self.data.level(sku, location).and_then(|level| level.compared);
+        let Level { compared, erp, .. } = self.data.level(sku, location).unwrap_or_default();
         let Some(channel) = compared.filter(|of| of.is_disputed).map(|of| of.channel) else {
             return;
         };
+        if erp.is_some_and(|erp| erp.unexplained() > 0) {
+            // The ledger's surplus goes on sale.
+            self.ask_for_poll(&channel, work.stamp.now);
+        }
         self.comparison(&channel, sku, location, |compared| compared.is_disputed = false);
         self.data.drifts.forget(&(ListingKey::of_location(&channel, location), sku.into()));
         work.touch(sku, None);

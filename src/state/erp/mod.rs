@@ -3,11 +3,13 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `comparison` | compares the ERP's stock on hand with the ledger's, and takes its counts |
+//! | `free` | takes units off sale that the ERP does not call free, and announces its purchase orders |
 //! | `order` | what an ERP says about an order besides its lines: its shipments, and whose copy it is |
 //! | `delivery` | the deliveries that orders of other channels need in the ERP |
 
 mod comparison;
 mod delivery;
+mod free;
 mod order;
 
 use alloc::boxed::Box;
@@ -21,6 +23,7 @@ use crate::order::{LineImage, OrderTraits};
 
 pub use comparison::{DifferenceCause, OnHand};
 pub use delivery::{DeliveryLine, DeliveryReport, OrderDelivery};
+pub use free::{BlockReason, ErpLevel, FreeStock, OpenMove};
 pub use order::{ErpImage, ErpOrder, ErpOrigin, LineLocation, OrderMove};
 
 /// An event that only an ERP reports.
@@ -51,6 +54,21 @@ pub enum ErpFact {
     Delivers(bool),
     /// A node has worked on the delivery of an order.
     Delivered(DeliveryReport),
+    /// A movement had a part of a unit, which the ledger lacks.
+    #[serde(rename = "since 4: Rounded")]
+    Rounded {
+        /// An id of its own, which the same movement always has.
+        id: String,
+        /// The ERP's id of the product.
+        listing: String,
+        /// The product's code in the ERP.
+        sku: Option<String>,
+        /// The ledger's location.
+        location: String,
+    },
+    /// A whole poll had no quantity for these levels, by SKU and location, although they [follow the ERP](ErpLevel).
+    #[serde(rename = "since 4: Unreported")]
+    Unreported(Vec<(String, String)>),
 }
 
 /// The state of a channel that only an ERP has.

@@ -263,6 +263,15 @@ impl State {
             ErpFact::OnHand { began, rows } => {
                 for row in rows {
                     self.compare(work, cause.channel, row, *began);
+                    self.follow_free(work, cause.channel, row, *began);
+                }
+            }
+            ErpFact::Rounded { id, listing, sku, location } => {
+                self.note_rounded(work, (cause.channel, id), (listing, sku.as_deref()), location);
+            }
+            ErpFact::Unreported(levels) => {
+                for (sku, location) in levels {
+                    self.end_erp_level(work, cause.channel, sku, location);
                 }
             }
             ErpFact::Delivers(delivers) => {

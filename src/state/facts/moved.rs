@@ -84,7 +84,7 @@ impl State {
             .unwrap_or_default();
         let parts = self.data.kits.recipe(&sku);
         let location = moved.location.as_deref().unwrap_or(&own);
-        let booking = Booking {
+        let mut booking = Booking {
             parts: &parts,
             to_location: moved.to_location.as_deref(),
             channel: Some(cause.channel),
@@ -100,7 +100,10 @@ impl State {
         if is_counted {
             self.note_count(cause.channel, &sku, booking.location, moved.version);
         }
-        if is_counted || moved.quantity == 0 {
+        if let Some(reference) = self.purchase_of(cause.channel, moved) {
+            booking.quantity = self.note_erp_receipt([reference, &sku, location], moved.quantity);
+        }
+        if is_counted || booking.quantity == 0 {
             self.note_told(work, cause.channel, &moved.id, true);
             return Ok(());
         }
@@ -114,8 +117,18 @@ impl State {
             return Err(refusal.reason().into());
         }
         self.hear(&booking);
+        self.end_reservation_of(work, &moved.id, &booking);
         self.note_told(work, cause.channel, &moved.id, true);
         Ok(())
+    }
+
+    /// The reference under which an ERP has received goods. A file may report the same goods.
+    fn purchase_of<'a>(&self, channel: &str, moved: &'a StockMove) -> Option<&'a str> {
+        let is_purchase = moved.kind == MovementKind::Receipt
+            && !moved.is_count
+            && self.uses(Feature::FreeStock)
+            && self.data.shows_on_hand(channel);
+        moved.reference.as_deref().filter(|_| is_purchase)
     }
 
     /// Books a shipment from another location than the order's: the goods first move to the location that owes them.

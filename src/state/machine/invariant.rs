@@ -187,13 +187,13 @@ pub fn names_are_current(data: &Data) -> Result<(), String> {
     former.map_or(Ok(()), |sku| Err(alloc::format!("{sku} was renamed, and is still in use")))
 }
 
-/// Reserved units are those that reservations hold (I11).
+/// Reserved units are those that reservations hold, and those that an ERP blocks (I11).
 pub fn reserved_is_held(data: &Data) -> Result<(), String> {
     let known = data.reservations.entries().iter().flat_map(|(_, known)| &known.lines);
     let lines = known.map(|line| {
         ((line.sku.as_str(), line.location.as_str()), line.parts.as_slice(), line.held)
     });
-    adds_up(data, "reservations", lines, |level| level.reserved)
+    adds_up(data, "reservations", lines, |level| level.reserved - level.blocked())
 }
 
 /// Escrowed units are the sum of the quotas, none of which is below zero (I11).

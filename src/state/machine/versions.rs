@@ -82,6 +82,8 @@ pub enum Feature {
     Shipments,
     /// The removal of a channel lowers its uncounted listings too, and has a deadline.
     Removals,
+    /// Units that an ERP does not call free are off sale, its purchase orders are incoming, and their receipts count once.
+    FreeStock,
     /// A channel can accept edits in its admin, and the drifts of a listing add up.
     Edits,
     /// A catalogue says which listings keep selling at 0, and a person says whether that is intended.
@@ -122,6 +124,7 @@ impl Feature {
             | Self::Privacy
             | Self::Shipments
             | Self::Removals
+            | Self::FreeStock
             | Self::Edits
             | Self::Backorders
             | Self::Locations

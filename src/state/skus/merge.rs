@@ -298,6 +298,11 @@ impl State {
                     Some(sides) => sum.put_counts(merged_counts(sides, &level, &own)),
                 }
                 sum.compared = sum.compared.take().or(level.compared);
+                match (&mut sum.erp, level.erp) {
+                    (Some(erp), Some(more)) => erp.add(&more),
+                    (erp @ None, more) => *erp = more,
+                    (Some(_), None) => {}
+                }
             } else {
                 *sum = level;
             }

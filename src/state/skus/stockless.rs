@@ -116,7 +116,7 @@ impl State {
             }
             // Without a count, no 0 is pushed to a listing that shows units.
             let mut level = self.stock_mut(sku).levels.entry(&location);
-            (level.counted, level.is_counted) = (0, false);
+            (level.counted, level.is_counted, level.erp) = (0, false, None);
             level.put_counts(Vec::new());
         }
         self.stock_mut(sku).status.is_stockless = is_stockless;

@@ -34,6 +34,7 @@ fn quantities(stock: &Stock) -> BTreeMap<String, Level> {
         is_counted: false,
         count: None,
         earlier_counts: Vec::new(),
+        erp: None,
         ..level.clone()
     };
     levels.map(|(at, level)| (at.to_string(), quantities(&level))).collect()

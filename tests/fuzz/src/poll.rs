@@ -209,7 +209,13 @@ fn odoo(input: &[u8]) {
     });
     let page = |records| Ok(RecordsPage { records, ..RecordsPage::default() });
     twice(&body, |_| odoo::parser::poll::moves(first, second, &settings), sound::page);
-    twice(&body, |_| odoo::parser::poll::stock(second, first, &settings), sound::page);
+    let lists = odoo::parser::stock::StockLists {
+        quants: first,
+        products: second,
+        moves: third,
+        expired: fourth,
+    };
+    twice(&body, |_| odoo::parser::stock::read(&lists, &settings), sound::page);
     let lists = odoo::parser::sales::SaleLists {
         orders: first,
         lines: second,

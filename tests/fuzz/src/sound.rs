@@ -126,7 +126,15 @@ fn fact(fact: &Fact) {
             name(&row.listing);
             optional_names([&row.sku]);
             units(row.units.saturating_abs());
+            for one in row.free.iter().flat_map(|of| of.reservations.iter().chain(&of.incoming)) {
+                assert!(one.reference.len() <= NAME_LEN_MAX && one.units > 0, "{one:?}");
+            }
         }),
+        Fact::Erp(ErpFact::Rounded { id, listing, sku, .. }) => {
+            name(id);
+            name(listing);
+            optional_names([sku]);
+        }
         Fact::Reload { order, .. } | Fact::Unplaced { order } => name(order),
         Fact::Assigned { order, units: assigned, .. } => {
             name(order);

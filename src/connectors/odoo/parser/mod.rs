@@ -2,7 +2,7 @@
 //!
 //! | module | parses |
 //! | --- | --- |
-//! | `poll` | moves without an order, and stock |
+//! | `poll`, `stock` | moves without an order; the units on hand, free and incoming |
 //! | `sales`, `deliveries`, `order` | Odoo's sales, the deliveries of other channels' orders, and what both share |
 //! | `catalogue`, `kits` | products; bills of materials |
 //! | `tree` | the locations within others |
@@ -13,6 +13,7 @@ pub mod kits;
 mod order;
 pub mod poll;
 pub mod sales;
+pub mod stock;
 #[cfg(test)]
 pub(crate) mod tests;
 mod tree;
@@ -222,7 +223,12 @@ fn moved(record: &Value, settings: &MoveSettings, picked: &Picked) -> Result<Odo
         Ok(way) => way,
         Err(why) => return Ok(OdooMove::Nothing(why)),
     };
-    let units = moved_units(record, picked)?;
+    let mut units = moved_units(record, picked)?;
+    // Without polls no rounding is corrected, so a part of a unit that leaves takes the whole unit.
+    let leaves = !matches!(kind, MovementKind::Receipt | MovementKind::Return);
+    if leaves && !settings.polled && has_fraction(exact_units(record, picked)?) {
+        units += 1;
+    }
     let version = done_ms(record)?;
     let is_count = settings.polled
         && record.get("is_inventory") == Some(&Value::Bool(true))
@@ -231,7 +237,9 @@ fn moved(record: &Value, settings: &MoveSettings, picked: &Picked) -> Result<Odo
         return Ok(OdooMove::Nothing("a move of no units"));
     }
     let quantity = if kind == MovementKind::Adjustment { -units } else { units };
-    let reference = text(record, "origin").map(|origin| json::name("origin", origin));
+    let is_purchase = kind == MovementKind::Receipt && !is_count;
+    let reference = if is_purchase { document(record) } else { text(record, "origin") };
+    let reference = reference.map(|name| json::name("origin", name));
     let moved = StockMove {
         id: format!("{MOVE_ID}{id}"),
         kind,
@@ -268,6 +276,11 @@ fn moved(record: &Value, settings: &MoveSettings, picked: &Picked) -> Result<Odo
         ..left.clone()
     };
     Ok(OdooMove::Twice(left, arrived))
+}
+
+/// The name of the document for which a move was made, such as a purchase order; or else that of its transfer.
+fn document(record: &Value) -> Option<&str> {
+    text(record, "origin").or_else(|| text(record, "reference"))
 }
 
 /// How a move is booked: its kind, its location, and the destination if it is a transfer.
@@ -311,18 +324,41 @@ fn done_ms(record: &Value) -> Result<u64, String> {
     }
 }
 
+/// The whole units that a move moved, rounded down.
+fn moved_units(record: &Value, picked: &Picked) -> Result<i64, String> {
+    json::quantity(rounded_down(exact_units(record, picked)?)?)
+}
+
 /// The number of units that a move moved, in the product's unit of measure. `quantity` is in the move's own unit. The
 /// demand is given in both units, which gives the factor between them. If a move had no demand, its lines are
 /// counted.
-fn moved_units(record: &Value, picked: &Picked) -> Result<i64, String> {
-    let demand = |field| chosen(record, field).and_then(|()| number(record, field));
-    let (units, others) = (demand("product_qty")?, demand("product_uom_qty")?);
-    let quantity = done_units(record)?;
+fn exact_units(record: &Value, picked: &Picked) -> Result<f64, String> {
+    let (factor, quantity) = (unit_factor(record)?, done_units(record)?);
     if is_unplanned(record) && quantity > 0.0 {
-        let units = required(picked.get(&id(record)?), "what its lines moved")?;
-        return json::quantity(converted(*units, 1.0, 1.0)?);
+        return required(picked.get(&id(record)?).copied(), "what its lines moved");
     }
-    json::quantity(converted(quantity, units, others)?)
+    Ok(quantity * factor)
+}
+
+/// The units of the product in one unit of a move.
+fn unit_factor(record: &Value) -> Result<f64, String> {
+    let demand = |field| chosen(record, field).and_then(|()| number(record, field));
+    Ok(factor(demand("product_qty")?, demand("product_uom_qty")?))
+}
+
+/// The factor between two units of measure, if `units` of the first are as much as `others` of the second.
+fn factor(units: f64, others: f64) -> f64 {
+    // If nothing was moved, the demand may be 0 in both units.
+    if (units - others).abs() < f64::EPSILON { 1.0 } else { units / others }
+}
+
+fn rounded_down(units: f64) -> Result<i64, String> {
+    crate::compared::whole(units).ok_or_else(|| "a quantity is out of range".into())
+}
+
+/// Returns true if a quantity has a part of a unit. Sums of floats are not exact.
+fn has_fraction(units: f64) -> bool {
+    (units - units.round()).abs() > 1e-6
 }
 
 /// Returns true if a move delivers a line of an order. Goods that are sold over the counter or given away have no
@@ -339,12 +375,10 @@ fn chosen(record: &Value, field: &str) -> Result<(), String> {
     chosen.ok_or_else(|| format!("{field} is missing: choose it among the fields of the move"))
 }
 
-/// Converts a quantity to the product's unit of measure. `units` in the product's unit are as much as `others` in the
+/// Converts a quantity to whole units of the product. `units` in the product's unit are as much as `others` in the
 /// quantity's own unit.
 fn converted(quantity: f64, units: f64, others: f64) -> Result<i64, String> {
-    // If nothing was moved, the demand may be 0 in both units.
-    let each = if (units - others).abs() < f64::EPSILON { 1.0 } else { units / others };
-    let whole = Scalar::Text(format!("{:.6}", quantity * each)).whole();
+    let whole = Scalar::Text(format!("{:.6}", quantity * factor(units, others))).whole();
     whole.map_err(|why| format!("{why}: keep the product in a unit that is never divided"))
 }
 
@@ -403,10 +437,9 @@ fn number(record: &Value, field: &str) -> Result<f64, String> {
     required(present(record, field).and_then(Value::as_f64), field)
 }
 
-/// Reads a quantity that must be a whole number.
+/// Reads the whole units of a quantity. The free quantity of a poll keeps the rest off sale.
 fn whole(record: &Value, field: &str) -> Result<i64, String> {
-    let value: Scalar = json::shaped(required(present(record, field), field)?)?;
-    value.whole().map_err(|why| format!("{field}: {why}"))
+    rounded_down(number(record, field)?).map_err(|why| format!("{field}: {why}"))
 }
 
 /// Reads a time. Odoo's times are in UTC and have no offset.

@@ -21,7 +21,7 @@ use super::{
 };
 
 /// The field with the final destination of a move, first since Odoo 20 and then since Odoo 18.
-const ENDS: [&str; 2] = ["forecasted_location_id", "location_final_id"];
+pub(super) const ENDS: [&str; 2] = ["forecasted_location_id", "location_final_id"];
 /// Milliseconds by which the first version of a second is later than any that release 0.2 made of it.
 const FIRST_VERSION: u64 = 3;
 

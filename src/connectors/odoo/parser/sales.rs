@@ -100,7 +100,7 @@ fn originals(order: &Value, settings: &MoveSettings) -> Vec<OriginalNumber> {
     found.0
 }
 
-/// A line as it was ordered; `None` for a section, a note, or a part of a unit.
+/// A line as it was ordered; `None` for a section or a note.
 fn ordered(line: &Value) -> Option<LineImage> {
     Some(LineImage {
         listing: Some(many2one(line, "product_id").ok()??.to_string()),

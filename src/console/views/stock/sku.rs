@@ -14,7 +14,7 @@ use model::explain::ExplainQuery;
 use model::mapping::SkuDefinition;
 use model::movements::{MovementDetails, MovementType};
 use model::page::{ListPage, Paging};
-use model::stock::{DaysQuery, StockDays, StockDetails};
+use model::stock::{BlockedReason, DaysQuery, StockDays, StockDetails};
 
 const MOVEMENTS: usize = 25;
 /// Listings that are explained, and locations that are shown.

@@ -85,6 +85,7 @@ impl Data {
                 Fact::Moved(moved) => {
                     moved.location.iter_mut().chain(&mut moved.to_location).for_each(&mut respell);
                 }
+                Fact::Erp(ErpFact::Rounded { location, .. }) => respell(location),
                 Fact::Erp(ErpFact::OnHand { rows, .. }) => {
                     rows.iter_mut().map(|row| &mut row.location).for_each(&mut respell);
                 }

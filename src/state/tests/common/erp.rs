@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use state::command::Fact;
 use state::erp::{
-    DeliveryLine, DeliveryReport, ErpFact, ErpImage, ErpOrder, ErpOrigin, LineLocation, OnHand,
-    OrderMove,
+    DeliveryLine, DeliveryReport, ErpFact, ErpImage, ErpOrder, ErpOrigin, FreeStock, LineLocation,
+    OnHand, OpenMove, OrderMove,
 };
 use state::order::{LineImage, OrderTraits, OriginalNumber};
 use state::{Data, Millis};
@@ -16,9 +16,45 @@ use super::words::{image_line, option, place_of};
 pub fn on_hand(began: Millis, rows: &[&str]) -> Fact {
     let rows = rows.iter().map(|word| {
         let (sku, location, units) = place_of(word);
-        OnHand { listing: sku.clone(), sku: Some(sku), location, units }
+        OnHand { listing: sku.clone(), sku: Some(sku), location, units, free: None }
     });
     Fact::Erp(ErpFact::OnHand { began, rows: rows.collect() })
+}
+
+/// One row of a poll with its free units: `MUG*20 free=5 expired=2 archived=1`. `held:M1=MO1*3` is a reservation with its id
+/// and its reference, and `due:M2=PO*30` an expected receipt.
+pub fn free(began: Millis, row: &str, words: &[&str]) -> Fact {
+    let number = |name| option(words, name).map_or(0, |units| units.parse().unwrap());
+    let moves = |kind| {
+        let all = words.iter().filter_map(|word| word.strip_prefix(kind)?.split_once('='));
+        let open = all.map(|(id, units)| {
+            let (reference, _, units) = place_of(units);
+            OpenMove { id: id.into(), reference, units }
+        });
+        open.collect()
+    };
+    let free = Some(FreeStock {
+        units: number("free"),
+        reservations: moves("held:"),
+        expired: number("expired"),
+        archived: number("archived"),
+        other: 0,
+        incoming: moves("due:"),
+    });
+    let (sku, location, units) = place_of(row);
+    let rows = vec![OnHand { listing: sku.clone(), sku: Some(sku), location, units, free }];
+    Fact::Erp(ErpFact::OnHand { began, rows })
+}
+
+/// The report that a movement had a part of a unit.
+pub fn rounded(id: &str, sku: &str) -> Fact {
+    let (id, listing, location) = (id.into(), sku.into(), "main".into());
+    Fact::Erp(ErpFact::Rounded { id, listing, sku: None, location })
+}
+
+/// The report that a poll had no product for a SKU.
+pub fn unreported(sku: &str) -> Fact {
+    Fact::Erp(ErpFact::Unreported(vec![(sku.into(), "main".into())]))
 }
 
 /// An order of an ERP. `L1=MUG*3` is a line with the units that the warehouse has for it, `out:M1=L1*2@outlet` a shipment,

@@ -179,6 +179,9 @@ pub fn fact(text: &str) -> Fact {
         }),
         ["sale", order, v, ref words @ ..] => super::erp::sale(order, version(v), words),
         ["on-hand", began, ref rows @ ..] => super::erp::on_hand(version(began), rows),
+        ["free", began, row, ref words @ ..] => super::erp::free(version(began), row, words),
+        ["rounded", id, sku] => super::erp::rounded(id, sku),
+        ["unreported", sku] => super::erp::unreported(sku),
         ["delivers"] => Fact::Erp(state::erp::ErpFact::Delivers(true)),
         ["places", ref places @ ..] => {
             let places = places.iter().filter_map(|word| word.split_once('='));

@@ -2,6 +2,7 @@
 
 mod bills;
 pub(crate) mod database;
+mod free;
 mod sold;
 mod versions;
 
@@ -174,7 +175,7 @@ fn what_nobody_planned_counts_as_its_lines_say() {
     let lines = json!([line(4455, 4.0), line(4455, 2.0), line(4456, 9.0)]);
     assert_eq!(moved(&polled(lines)).quantity, 6);
     assert!(is_dead(&polled(json!([line(4456, 9.0)]))));
-    assert!(is_dead(&polled(json!([line(4455, 0.5)]))));
+    assert_eq!(moved(&polled(json!([line(4455, 1.5)]))).quantity, 1);
 }
 
 // Goods that are sold over the counter have no order. If only the shipment were booked, it would free units that no
@@ -245,12 +246,11 @@ fn a_count_is_told_as_one_even_if_it_found_no_difference() {
 }
 
 #[test]
-fn a_move_that_is_not_done_or_not_whole_moves_nothing() {
+fn a_move_that_is_not_done_or_unreadable_moves_nothing() {
     let of = |field, value| parse(&changed(sample!("webhook_stock.move"), field, value)).understood;
     assert!(matches!(of("state", json!("assigned")), Understood::Ignored(_)));
     assert!(matches!(of("quantity", json!(0.0)), Understood::Ignored(_)));
     for (field, value) in [
-        ("quantity", json!(1.5)),
         ("quantity", json!(-2.0)),
         ("product_qty", json!(1e300)),
         ("product_id", json!(false)),
@@ -296,10 +296,8 @@ fn quants_of_one_place_are_added_up() {
         product(35, false, true),
         product(36, true, false),
     ];
-    let products = json!(products).to_string();
-    let mut page =
-        poll::stock(products.as_bytes(), body.to_string().as_bytes(), &settings()).unwrap();
-    // Stock that is gone has no quant. A service has no stock, and half a shirt cannot be compared.
+    let mut page = free::read([json!(products), body, json!([]), json!([])], &settings());
+    // Stock that is gone has no quant. A service has no stock, and half a shirt is none.
     let Understood::Facts(facts) = page.records.pop().unwrap().understood else { panic!("none") };
     let [Fact::Erp(ErpFact::OnHand { rows, .. })] = &facts[..] else { panic!("{facts:?}") };
     let rows: Vec<_> =
@@ -307,13 +305,17 @@ fn quants_of_one_place_are_added_up() {
     let archived = [("36", "berlin", 0), ("36", "main", 0)];
     assert_eq!(
         rows,
-        [&[("33", "main", 23), ("34", "berlin", 0), ("34", "main", 0)][..], &archived].concat()
+        [
+            &[("33", "berlin", 0), ("33", "main", 23), ("34", "berlin", 0), ("34", "main", 0)][..],
+            &archived
+        ]
+        .concat()
     );
     assert_eq!(page.newest_ms, Some(THREE + 3_600_000));
     let (shown, dead): (Vec<_>, Vec<_>) =
         page.records.into_iter().map(|record| record.understood).partition(|said| !is_dead(said));
-    // The quant without a product, and the one with half a shirt.
-    assert_eq!(dead.len(), 2);
+    // The quant without a product.
+    assert_eq!(dead.len(), 1);
     let main = Fact::Shown {
         listing: "33".into(),
         sku: None,
@@ -321,7 +323,7 @@ fn quants_of_one_place_are_added_up() {
         quantity: 23,
         version: THREE,
     };
-    assert_eq!(shown, [Understood::Facts(vec![main])]);
+    assert_eq!(shown[1..], [Understood::Facts(vec![main])]);
 }
 
 // Odoo puts goods on shelves below a location. Taken for outside, they would leave the ledger when they are put away,
@@ -344,7 +346,7 @@ fn what_lies_within_a_location_belongs_to_it() {
             "quantity": quantity, "reserved_quantity": 0.0, "write_date": "2026-11-20 15:00:00" })
     };
     let body = json!([quant(8, 1.0), quant(18, 2.0), quant(21, 4.0), quant(30, 8.0)]);
-    let page = poll::stock(b"[]", body.to_string().as_bytes(), &shelves).unwrap();
+    let page = free::read([json!([]), body, json!([]), json!([])], &shelves);
     let Understood::Facts(said) = &page.records[0].understood else { panic!("{page:?}") };
     assert!(matches!(said[..], [Fact::Shown { quantity: 7, .. }]), "{said:?}");
     // A shelf that was added since may lie anywhere: the poll that asks for it tells.

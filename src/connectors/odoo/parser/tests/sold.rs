@@ -238,7 +238,7 @@ fn a_kit_is_held_as_its_components() {
     let lines =
         image(&json!({}), &[part(76, 2.0), part(77, 4.0), part(78, 0.5)], &settings()).lines;
     let lines: Vec<_> = lines.iter().map(|line| (line.id.as_str(), line.quantity)).collect();
-    assert_eq!(lines, [("81/76", 2), ("81/77", 4)]);
+    assert_eq!(lines, [("81/76", 2), ("81/77", 4), ("81/78", 0)]);
 }
 
 // A sale of another warehouse must not lower this one's shops, and a return may arrive at a third place.

@@ -1,0 +1,327 @@
+//! Mirrors the free quantity of an ERP, and its purchase orders.
+//!
+//! The ledger commits the units of orders by itself. Other units that the ERP does not call free are *blocked*: they count as
+//! reserved, so that no channel offers them. A poll reads movements first and stock last, and a webhook may overtake it. So:
+//!
+//! - A reservation or an expected receipt has the id of its movement, and ends when that is booked.
+//! - Units that are not free for an unknown reason are blocked once two polls find them. Their order may be on its way.
+//! - Blocked units return to sale only when the ERP calls them free.
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::OnHand;
+use crate::channel::connections::Stage;
+use crate::ledger::{Level, MovementKind};
+use crate::limits::{LEVEL_MAX, OPEN_MOVES_MAX};
+use crate::machine::versions::Feature;
+use crate::machine::{State, Work};
+use crate::stock::booking::Booking;
+use crate::{Id, Millis};
+
+/// An ERP's account of the units that it has of a product at a location. The units of orders are in no field.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FreeStock {
+    /// Units that it can still promise, rounded down.
+    pub units: i64,
+    /// Reservations without an order.
+    pub reservations: Vec<OpenMove>,
+    /// Unreserved units of expired lots.
+    pub expired: i64,
+    /// Units that would be free if the product were not archived.
+    pub archived: i64,
+    /// Units of which a part is taken, and reservations beyond the listed ones.
+    pub other: i64,
+    /// Receipts that it expects.
+    pub incoming: Vec<OpenMove>,
+}
+
+/// A movement that an ERP has planned.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenMove {
+    /// The id that it will have as a [`StockMove`](crate::command::StockMove).
+    pub id: String,
+    /// The name of its document, such as a manufacturing order or a purchase order.
+    pub reference: String,
+    /// Units.
+    pub units: i64,
+}
+
+/// The part of a level that follows an ERP. A level has none while nothing is blocked or incoming.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ErpLevel {
+    /// The ERP.
+    pub channel: Id,
+    /// Its account at the last poll, without the movements that were booked since.
+    pub free: FreeStock,
+    /// The part of the level's reserved units that is blocked.
+    pub blocked: i64,
+    /// Uncommitted units beyond the free ones, at the last poll.
+    excess: i64,
+    /// Since when units are blocked for an unknown reason.
+    pub unexplained_since: Option<Millis>,
+}
+
+/// The reason for blocked units.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BlockReason<'a> {
+    /// They are reserved for this document.
+    Reserved(&'a str),
+    /// Their lots are expired.
+    Expired,
+    /// See [`FreeStock::other`].
+    Other,
+    /// The product is archived.
+    Archived,
+    /// The ERP has fewer units, or an order that the ledger does not count.
+    Unexplained,
+}
+
+fn sum(moves: &[OpenMove]) -> i64 {
+    moves.iter().map(|one| one.units).fold(0, i64::saturating_add)
+}
+
+impl FreeStock {
+    /// Adds another product of the same SKU.
+    pub fn add(&mut self, more: &Self) {
+        self.units = self.units.saturating_add(more.units);
+        self.expired = self.expired.saturating_add(more.expired);
+        self.archived = self.archived.saturating_add(more.archived);
+        self.other = self.other.saturating_add(more.other);
+        self.reservations.extend_from_slice(&more.reservations);
+        self.incoming.extend_from_slice(&more.incoming);
+        self.shorten();
+    }
+
+    /// Bounds its lists, and keeps their units. Further receipts become one without a reference.
+    pub fn shorten(&mut self) {
+        let rest =
+            |moves: &mut Vec<OpenMove>| sum(&moves.split_off(moves.len().min(OPEN_MOVES_MAX)));
+        self.other = self.other.saturating_add(rest(&mut self.reservations));
+        let units = rest(&mut self.incoming);
+        self.incoming.extend((units > 0).then(|| OpenMove { units, ..OpenMove::default() }));
+    }
+
+    /// Units that are blocked whatever the ledger has committed.
+    fn taken(&self) -> i64 {
+        sum(&self.reservations).saturating_add(self.expired).saturating_add(self.other)
+    }
+}
+
+impl ErpLevel {
+    /// The blocked units by reason.
+    #[must_use]
+    pub fn reasons(&self) -> Vec<(BlockReason<'_>, i64)> {
+        let FreeStock { reservations, expired, archived, other, .. } = &self.free;
+        let reserved =
+            reservations.iter().map(|of| (BlockReason::Reserved(&of.reference), of.units));
+        let others = [
+            (BlockReason::Expired, *expired),
+            (BlockReason::Other, *other),
+            (BlockReason::Archived, *archived),
+            (BlockReason::Unexplained, self.blocked),
+        ];
+        let mut rest = self.blocked;
+        let parts = reserved.chain(others).filter_map(|(reason, units)| {
+            let units = units.min(rest);
+            (units > 0).then(|| {
+                rest -= units;
+                (reason, units)
+            })
+        });
+        parts.collect()
+    }
+
+    /// Units that are blocked for an unknown reason.
+    #[must_use]
+    pub fn unexplained(&self) -> i64 {
+        self.blocked.saturating_sub(self.free.taken().saturating_add(self.free.archived)).max(0)
+    }
+
+    /// Adds the level of a SKU that is merged into this one.
+    pub(crate) fn add(&mut self, more: &Self) {
+        self.free.add(&more.free);
+        self.blocked += more.blocked;
+    }
+}
+
+impl Level {
+    /// The part of its reserved units that an ERP does not call free.
+    #[must_use]
+    pub fn blocked(&self) -> i64 {
+        self.erp.as_ref().map_or(0, |erp| erp.blocked)
+    }
+
+    /// The changes of its incoming units that make them follow an ERP, by reference. Other references stay.
+    fn incoming_changes<'a>(&'a self, next: Option<&'a ErpLevel>) -> Vec<(&'a str, i64)> {
+        let ended = self.erp.iter().flat_map(|erp| &erp.free.incoming);
+        let mut wanted: BTreeMap<&str, i64> = ended.map(|of| (of.reference.as_str(), 0)).collect();
+        for one in next.iter().flat_map(|erp| &erp.free.incoming) {
+            let units = wanted.entry(&one.reference).or_default();
+            *units = units.saturating_add(one.units).clamp(0, LEVEL_MAX);
+        }
+        let changes = wanted.into_iter().map(|(reference, units)| {
+            (reference, units - self.incoming.get(reference).copied().unwrap_or(0))
+        });
+        changes.filter(|(_, units)| *units != 0).collect()
+    }
+
+    fn follows(&self, next: Option<&ErpLevel>) -> bool {
+        self.erp.as_deref() == next && self.incoming_changes(next).is_empty()
+    }
+}
+
+impl State {
+    /// Returns true if a row of a poll can change the ledger. A node leaves the other rows out of the log.
+    #[must_use]
+    pub fn is_stock_news(&self, channel: &str, row: &OnHand, began: Millis) -> bool {
+        self.compared_sku(channel, row, began).is_some()
+            || self.next_erp_level(channel, row, began).is_some()
+    }
+
+    /// The SKU of a row and the part that its level must have; `None` if it has that already.
+    fn next_erp_level(
+        &self,
+        channel: &str,
+        row: &OnHand,
+        began: Millis,
+    ) -> Option<(String, Option<ErpLevel>)> {
+        let data = &self.data;
+        let mut free = row.free.clone().filter(|_| self.uses(Feature::FreeStock))?;
+        data.channels.get(channel).filter(|known| known.leaving.is_none())?;
+        let sku = data.names.resolve(channel, Some(&row.listing), row.sku.as_deref())?;
+        data.stock.get(sku.as_str()).filter(|stock| !stock.status.is_stockless)?;
+        if data.kits.components(&sku).is_some() {
+            return None;
+        }
+        let level = data.level(&sku, &row.location).unwrap_or_default();
+        let last = level.erp.as_deref().cloned().unwrap_or_default();
+        let compared = level.compared_with(channel);
+        if compared.is_some_and(|of| of.units > 0 && of.since > began)
+            && sum(&free.incoming) < sum(&last.free.incoming)
+        {
+            // Goods arrived during the poll. Their pre-orders stay covered until the next poll books the receipt.
+            free.incoming.clone_from(&last.free.incoming);
+        }
+        for moves in [&mut free.reservations, &mut free.incoming] {
+            moves.retain(|one| one.units > 0 && self.told(channel, &one.id) != Some(true));
+        }
+        // The ledger's surplus is for sale if it is pushed, if a person said that it is right, or until the opening count.
+        let is_doubted = compared.is_some_and(|compared| compared.is_disputed)
+            && data.connections.stage(channel) == Stage::Done;
+        let on_hand = if is_doubted { level.on_hand } else { level.on_hand.min(row.units) };
+        let excess = on_hand.saturating_sub(level.committed).saturating_sub(free.units.max(0));
+        let (taken, excess) = (free.taken(), excess.max(0));
+        let confirmed = taken.saturating_add(free.archived).max(last.excess).max(last.blocked);
+        let blocked = taken.max(excess.min(confirmed)).clamp(0, level.on_hand.max(0));
+        let is_needed = blocked > 0 || excess > 0 || !free.incoming.is_empty();
+        let mut next =
+            ErpLevel { channel: channel.into(), free, blocked, excess, unexplained_since: None };
+        if next.unexplained() > 0 {
+            next.unexplained_since = last.unexplained_since.or(Some(data.now));
+        }
+        let next = is_needed.then_some(next);
+        (!level.follows(next.as_ref())).then_some((sku, next))
+    }
+
+    /// Makes a level follow a row of a poll that began at this time, after its comparison.
+    pub(crate) fn follow_free(&mut self, work: &mut Work, erp: &str, row: &OnHand, began: Millis) {
+        if let Some((sku, next)) = self.next_erp_level(erp, row, began) {
+            self.put_erp_level(work, erp, (&sku, &row.location), next);
+        }
+    }
+
+    /// Books the difference to a level's new part, and stores that.
+    fn put_erp_level(
+        &mut self,
+        work: &mut Work,
+        channel: &str,
+        (sku, location): (&str, &str),
+        next: Option<ErpLevel>,
+    ) {
+        let level = self.data.level(sku, location).unwrap_or_default();
+        let cause = alloc::format!("{channel}:stock");
+        for (reference, units) in level.incoming_changes(next.as_ref()) {
+            let booking = Booking {
+                channel: Some(channel),
+                is_reported: true,
+                reference: (!reference.is_empty()).then(|| reference.into()),
+                ..Booking::new(work, MovementKind::Incoming, sku, units, location, &cause)
+            };
+            // A level with too many references takes no further one. The next poll tries again.
+            let _ = self.write_lines(work, &booking);
+        }
+        self.block(work, channel, (sku, location), next);
+    }
+
+    /// Books the difference to the blocked units of a level's new part, and stores that.
+    fn block(
+        &mut self,
+        work: &mut Work,
+        channel: &str,
+        (sku, location): (&str, &str),
+        next: Option<ErpLevel>,
+    ) {
+        let before = self.data.level(sku, location).map_or(0, |level| level.blocked());
+        let (kind, units, reason) = match next.as_ref().map_or(0, |next| next.blocked) - before {
+            more @ 1.. => (MovementKind::Hold, more, "not free in the ERP"),
+            more => (MovementKind::Release, -more, "no longer blocked by the ERP"),
+        };
+        let cause = alloc::format!("{channel}:stock");
+        let booking = Booking {
+            channel: Some(channel),
+            is_reported: true,
+            reason: Some(reason),
+            ..Booking::new(work, kind, sku, units, location, &cause)
+        };
+        if units == 0 || self.write_lines(work, &booking).is_ok() {
+            self.stock_mut(sku).levels.entry(location).erp = next.map(Into::into);
+        }
+    }
+
+    /// Ends the reservation of a movement that an ERP has made, and that was just booked.
+    pub(crate) fn end_reservation_of(&mut self, work: &mut Work, id: &str, booking: &Booking<'_>) {
+        let Booking { sku, location, quantity, .. } = *booking;
+        let left = booking.kind.on_hand_sign().map_or(0, |sign| -sign * quantity);
+        let Some(level) = self.data.level(sku, location).filter(|_| left > 0) else { return };
+        let own = level.erp.as_deref().filter(|erp| booking.channel == Some(erp.channel.as_str()));
+        let Some(mut next) = own.cloned() else { return };
+        let mut ended = 0;
+        if let Some(reservation) = next.free.reservations.iter_mut().find(|one| one.id == id) {
+            ended = reservation.units.min(left);
+            reservation.units -= ended;
+        }
+        // Blocked units may have left otherwise, as when an expired lot is scrapped. They are no shortfall.
+        let released = ended.max((-level.available()).min(left)).min(next.blocked);
+        (next.blocked, next.excess) = (next.blocked - released, (next.excess - released).max(0));
+        let channel = next.channel.clone();
+        if released > ended {
+            self.ask_for_poll(&channel, work.stamp.now);
+        }
+        self.block(work, &channel, (sku, location), Some(next));
+    }
+
+    /// Frees a level for which an ERP reports no product any more.
+    pub(crate) fn end_erp_level(&mut self, work: &mut Work, erp: &str, sku: &str, location: &str) {
+        let own = self.data.level(sku, location).and_then(|level| level.erp);
+        if own.is_some_and(|own| own.channel == erp) {
+            self.put_erp_level(work, erp, (sku, location), None);
+        }
+    }
+
+    /// Frees the levels of a SKU that follow a removed ERP.
+    pub(crate) fn end_levels_of_removed_erps(&mut self, work: &mut Work, sku: &str) {
+        let stock = self.data.stock.get(sku).filter(|_| self.uses(Feature::FreeStock));
+        let levels = stock.into_iter().flat_map(|stock| stock.levels.iter());
+        let stays = |erp: &Id| {
+            self.data.channels.get(erp.as_str()).is_some_and(|known| known.leaving.is_none())
+        };
+        let followed = levels.filter_map(|(at, level)| Some((at, level.erp?.channel)));
+        for (location, erp) in followed.filter(|(_, erp)| !stays(erp)).collect::<Vec<_>>() {
+            self.put_erp_level(work, &erp, (sku, &location), None);
+        }
+    }
+}
