@@ -72,6 +72,9 @@ pub(super) struct OrderFilterArgs {
     /// Orders whose delivery in Odoo waits for a person, with any status.
     #[arg(long)]
     waiting: bool,
+    /// Orders that were shipped or cancelled only in Odoo, or cancelled only in their shop, with any status.
+    #[arg(long)]
+    one_sided: bool,
     /// Orders that were placed at least this long ago, such as 14d.
     #[arg(long)]
     older_than: Option<humantime::Duration>,
@@ -108,6 +111,7 @@ async fn list(asked: OrderFilterArgs) -> Result<(), CommandError> {
         sort,
         status,
         waiting,
+        one_sided,
         older_than,
         newer_than,
         limit,
@@ -121,6 +125,7 @@ async fn list(asked: OrderFilterArgs) -> Result<(), CommandError> {
         sort,
         status: status.map(|status| status.replace('-', "_")),
         waiting,
+        one_sided,
         older_than_s: older_than.map(|age| age.as_secs()),
         newer_than_s: newer_than.map(|age| age.as_secs()),
     };

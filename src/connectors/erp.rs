@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
+use channels::Understood;
 use channels::kits::Kit;
 use channels::poll::PolledRecord;
-use state::erp::DeliveryLine;
+use state::erp::{DeliveryLine, RecordMarks};
 
 use crate::api::ApiError;
 
@@ -20,6 +21,12 @@ pub trait Erp: Send + Sync {
 
     /// Those of these deliveries that the ERP does not have.
     async fn missing_deliveries(&self, names: &[String]) -> Result<Vec<String>, ApiError>;
+
+    /// The marks of the newest records; `None` if the ERP has lost marked ones, because it was restored.
+    async fn check_marks(&self, marks: RecordMarks) -> Result<Option<RecordMarks>, ApiError>;
+
+    /// The sales and deliveries with these ids. Those that the ERP does not have are left out.
+    async fn orders(&self, ids: &[String]) -> Result<BTreeMap<String, Understood>, ApiError>;
 }
 
 /// The settings of an ERP that the node acts on.

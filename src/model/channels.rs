@@ -81,6 +81,7 @@ pub struct ChannelDetails {
 
 /// The work of an ERP.
 #[derive(Deserialize, Serialize, ToSchema)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a question of its own")]
 pub struct ErpDetails {
     /// True if the orders of other channels become deliveries there.
     pub deliveries: bool,
@@ -90,6 +91,12 @@ pub struct ErpDetails {
     pub deliveries_waiting: usize,
     /// True until a poll has read all quantities for the opening count.
     pub opening: bool,
+    /// True if its database was restored. It is not read until a resync.
+    #[serde(default)]
+    pub restored: bool,
+    /// True while a resync reads its orders and recreates its deliveries. `opening` follows.
+    #[serde(default)]
+    pub resyncing: bool,
 }
 
 /// How often a channel is polled, and why.

@@ -35,6 +35,19 @@ pub struct KindKey {
     pub usually: Option<String>,
     /// True if it is never shown again.
     pub credential: bool,
+    /// Its possible values, the default first; empty if it takes any text.
+    #[serde(default)]
+    pub choices: Vec<KindChoice>,
+}
+
+/// A value that a person can choose for a setting.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct KindChoice {
+    pub value: String,
+    /// The word that a person chooses.
+    pub word: String,
+    /// Its effect.
+    pub text: String,
 }
 
 /// The settings of a connection. You can send back the answer of `GET`: its other fields are ignored.

@@ -29,6 +29,10 @@ pub struct OrderFilters {
     /// Only orders whose delivery in an ERP waits for a person. They may have any status.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub waiting: bool,
+    /// Only orders with a shipment or a cancellation that the ERP has and the shop lacks, or the other way round. Their
+    /// `note` says which. They may have any status.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub one_sided: bool,
     /// Orders that were placed at least so many seconds ago.
     pub older_than_s: Option<u64>,
     /// Orders that were placed at most so many seconds ago.

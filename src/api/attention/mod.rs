@@ -94,7 +94,7 @@ pub(crate) async fn make(
     let (status, cache) = (admin.raft.status(), Arc::clone(&admin.attention.0));
     let standing = local::standing_of_node(admin);
     // The derived lists are no part of a frozen state, so they are read under the lock.
-    let (mut found, short, open, recipients, awaits_upgrade) = {
+    let (mut found, short, [open, one_sided], recipients, awaits_upgrade) = {
         let replica = admin.read();
         let (state, data) = (replica.state(), replica.state().data());
         let recipients = notify::details(&admin.config.notify, &data.attention);
@@ -116,7 +116,8 @@ pub(crate) async fn make(
         orders::differing(&mut found, state);
         let short: Vec<_> = state.short().iter().cloned().collect();
         let awaits_upgrade = data.seeded && !state.uses(Feature::Attention);
-        (found, short, orders::open_ranks(state), recipients, awaits_upgrade)
+        let ranks = [orders::open_ranks(state), orders::one_sided_ranks(state)];
+        (found, short, ranks, recipients, awaits_upgrade)
     };
     let live = admin.clone();
     let mut views = audits::overview::views(&admin.config, admin.read().state());
@@ -128,6 +129,7 @@ pub(crate) async fn make(
         let covered = traced.and_then(|()| oversold::covered(&live, data, history));
         let covered = covered.map_err(|error| Problem::internal(error.to_string()))?;
         cache.open_orders.lock().list(&mut found, data, &open);
+        orders::one_sided(&mut found, data, &one_sided);
         drifts::list(&mut found, data);
         goods::list(&mut found, data);
         audits::conditions::list(&mut found, data, &views);

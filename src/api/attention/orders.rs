@@ -1,9 +1,10 @@
-//! Orders that stay open, those that differ from their copies, and those whose delivery waits in an ERP.
+//! Orders that stay open, differ from their copies, have a delivery that waits, or have ended on one side only.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use state::limits::DAY_MS;
+use state::erp::{OneSided, OneSidedUnits};
+use state::limits::{DAY_MS, HOUR_MS};
 use state::order::{Order, OrderPlace, OrderSet};
 use state::{Data, Millis, State};
 
@@ -14,6 +15,10 @@ use model::conditions::{Code, Condition};
 
 /// The days after which an open order waits for a person.
 const OPEN_DAYS_MAX: u64 = 14;
+/// The time that a connector has to carry a shipment or a cancellation to the other side.
+const CONNECTOR_MS: Millis = HOUR_MS;
+/// One-sided orders that are examined for one list.
+const ONE_SIDED_MAX: usize = 2_000;
 
 /// The open orders by rank, each with the time from which it waits. So an order is unpacked once, not for each list.
 #[derive(Default)]
@@ -156,4 +161,34 @@ pub(super) fn deliveries(found: &mut Findings, state: &State) {
             )
         },
     );
+}
+
+/// Lists the shipments and cancellations that only a shop or only an ERP has.
+pub(super) fn one_sided(found: &mut Findings, data: &Data, ranks: &[u64]) {
+    let orders = ranks.iter().filter_map(|rank| data.orders.entries().at_rank(*rank));
+    for (place, order) in orders.filter(|(place, _)| data.channels.contains_key(place.0.as_str())) {
+        let ((channel, id), order) = (place, order.get());
+        let erp = order.same_sale.iter().find(|(of, _)| data.shows_on_hand(of));
+        let Some((OneSidedUnits { event, units, is_copied }, (erp, _))) =
+            order.one_sided().zip(erp)
+        else {
+            continue;
+        };
+        if is_copied && found.now < order.touched + CONNECTOR_MS {
+            continue;
+        }
+        let condition = match event {
+            OneSided::ShippedInErp => Condition::shipped_in_erp,
+            OneSided::CancelledInShop => Condition::cancelled_in_shop,
+            OneSided::CancelledInErp => Condition::cancelled_in_erp,
+        };
+        let condition =
+            condition(order_name(data, channel, id), named(erp), units, products(data, &order));
+        found.add(condition.order(channel, id).keyed(key(place)).since(order.touched));
+    }
+}
+
+/// The ranks of the orders that [`one_sided`] examines.
+pub(super) fn one_sided_ranks(state: &State) -> Vec<u64> {
+    state.order_index().ranks(OrderSet::OneSided, None).take(ONE_SIDED_MAX).collect()
 }

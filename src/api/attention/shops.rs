@@ -7,6 +7,7 @@ use connectors::ChannelKind;
 use state::State;
 use state::channel::Channel;
 use state::channel::connections::Stage;
+use state::erp::DatabaseStage;
 use state::limits::{DAY_MS, MINUTE_MS};
 use state::links::catalogue::{EntrySet, Hindrance, LinkState};
 use state::order::OrderSet;
@@ -223,6 +224,12 @@ impl ShopCheck<'_> {
                 (false, true) => Condition::erp_delivers(name),
                 (false, false) => Condition::erp_compared(name),
             });
+        }
+        if let DatabaseStage::Restored(since) = erp.database.stage {
+            self.found
+                .add(Condition::erp_restored(name).keyed(format!("{name}/restored")).since(since));
+        } else if erp.database.is_resyncing() {
+            self.found.add(Condition::erp_resyncing(name));
         }
         let waiting =
             erp::details(self.state, self.channel).map_or(0, |erp| erp.deliveries_waiting);

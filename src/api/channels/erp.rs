@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use axum::extract::State;
+use config::ChannelConfig;
 use state::channel::Channel;
-use state::erp::DifferenceCause;
+use state::erp::{DatabaseStage, DifferenceCause};
 use state::ledger::{Comparison, Level};
+use state::links::catalogue::CatalogueRequest;
 use state::order::OrderSet;
 use state::{Command, Data};
 
@@ -33,6 +35,8 @@ pub(crate) fn details(state: &state::State, channel: &Channel) -> Option<ErpDeta
         deliveries_due: count(OrderSet::Undelivered),
         deliveries_waiting: count(OrderSet::DeliveryWaits),
         opening: channel.erp.opening.is_some(),
+        restored: matches!(channel.erp.database.stage, DatabaseStage::Restored(_)),
+        resyncing: channel.erp.database.is_resyncing(),
     })
 }
 
@@ -47,16 +51,29 @@ pub(crate) fn cause(level: &Level, compared: &Comparison) -> String {
             "the ERP lacks movements of other channels or of the ledger, {units:+} in all: book them there, or count there"
         ),
         DifferenceCause::Unknown if compared.units > 0 => {
-            "a shop has shipped an order whose delivery is still open in the ERP: validate it there. If none is open, \
-             the opening counts differed: count there"
+            "the ERP has more units, and no recorded movement explains them: count there. If it has an open delivery \
+             whose goods have left, validate that first"
                 .into()
         }
         DifferenceCause::Unknown => {
-            "a shop has restocked a return that the ERP lacks, a marked copy has no known original, a move is a dead \
-             letter, or the opening counts differed: book it, or count in the ERP"
+            "the ERP has fewer units, and no recorded movement explains that: count there. First check for a dead letter, \
+             a return that only a shop has restocked, and a marked copy without a known original"
                 .into()
         }
     }
+}
+
+/// The settings of a channel that is connected, or in this node's config file.
+fn config(admin: &AdminApi, name: &str) -> Option<ChannelConfig> {
+    admin.vault.channel(name).ok().or_else(|| admin.config.channel(name).cloned())
+}
+
+/// The ledger's locations that the settings of ERPs name.
+pub(crate) fn locations(admin: &AdminApi) -> Vec<String> {
+    let mut erps = admin.read().state().data().channels.clone();
+    erps.retain(|_, known| known.definition.shows_on_hand());
+    let configs = erps.keys().filter_map(|name| config(admin, name));
+    configs.flat_map(|of| of.erp_locations().cloned().collect::<Vec<_>>()).collect()
 }
 
 /// Refuses a channel that is no ERP.
@@ -148,14 +165,39 @@ pub(crate) async fn count(
     State(admin): State<AdminApi>,
     Path(name): Path<String>,
 ) -> Result<Json<ChannelDetails>, Problem> {
-    check(&admin, &name)?;
-    if admin.config.channel(&name).is_some_and(|known| !known.meaning.erp.is_polled) {
+    check_polled(&admin, &name)?;
+    admin.change(&Command::TakeOpening { channel: name.clone() }).await?;
+    pushes::shown(&admin, &name)
+}
+
+/// Refuses a channel that is no ERP, or is not polled.
+fn check_polled(admin: &AdminApi, name: &str) -> Result<(), Problem> {
+    check(admin, name)?;
+    if config(admin, name).is_some_and(|known| !known.meaning.erp.is_polled) {
         return Err(Problem::unprocessable(
             "not_polled",
             "only polls read its quantities: set poll.every",
         ));
     }
-    admin.change(&Command::TakeOpening { channel: name.clone() }).await?;
+    Ok(())
+}
+
+/// Resynchronises the ledger with an ERP whose database was restored.
+///
+/// Its products and orders are read again, lost deliveries are recreated, and then its quantities replace the stock on hand
+/// of all its locations. `erp.resyncing`, then `erp.opening` of the channel and its differences show the progress.
+#[utoipa::path(post, path = "/v1/channels/{channel}/resync", operation_id = "resync_channel",
+    tag = "channels", params(("channel" = String, Path)),
+    responses((status = 200, body = ChannelDetails), (status = 404, body = Problem),
+        (status = 422, description = "it is no ERP, or is not polled", body = Problem)))]
+pub(crate) async fn resync(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+) -> Result<Json<ChannelDetails>, Problem> {
+    check_polled(&admin, &name)?;
+    admin.change(&Command::Resync { channel: name.clone() }).await?;
+    let request = CatalogueRequest::Read;
+    admin.change(&Command::Catalogue { channel: name.clone(), request }).await?;
     pushes::shown(&admin, &name)
 }
 

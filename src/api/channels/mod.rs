@@ -43,6 +43,7 @@ pub(crate) const ROUTES: &[Route] = routes! {
     Write: places::put, listings::post, catalogue::put, catalogue::read, catalogue::unlink, put,
         pushes::pause, pushes::resume, manage::add, manage::edit, manage::close, manage::open,
         pushes::shadow, pushes::push, pushes::reconcile, pushes::switch, erp::count, drifts::accept,
+        erp::resync,
         drifts::reject, allocation::put_policies, allocation::rebalance, allocation::remove,
         drifts::decide_all, catalogue::answer_backorders;
 };

@@ -13,6 +13,7 @@ use axum::http::HeaderMap;
 use state::collections::buckets::rank_of;
 use state::command::reply::AnsweredRequest;
 use state::command::{ApiRequest, CloseOrder};
+use state::erp::{OneSided, OneSidedUnits};
 use state::order::{CloseAs, Order, OrderLine, OrderPlace, OrderSet};
 use state::{Data, Millis, Packed};
 
@@ -114,7 +115,7 @@ impl OrderSearch {
         let statuses = OrderStatus::ALL.iter().map(|status| (status.name(), Some(*status)));
         let statuses: Vec<_> = statuses.chain([("all", None)]).collect();
         let is_named = filters.number.is_some() || filters.search.is_some();
-        let usual = if is_named || filters.waiting { "all" } else { "open" };
+        let usual = if is_named || filters.waiting || filters.one_sided { "all" } else { "open" };
         let status = named("status", filters.status.as_deref().unwrap_or(usual), &statuses)?;
         Ok(Self { filters, status, now: now_ms() })
     }
@@ -133,6 +134,9 @@ impl OrderSearch {
         }
         if self.filters.waiting {
             return Some(indexed(OrderSet::DeliveryWaits).collect());
+        }
+        if self.filters.one_sided {
+            return Some(indexed(OrderSet::OneSided).collect());
         }
         let set = sku.as_deref().map_or(OrderSet::Open, OrderSet::OpenOf);
         (self.status == Some(OrderStatus::Open)).then(|| indexed(set).collect())
@@ -160,6 +164,7 @@ impl OrderSearch {
                     .any(|line| each(line, sku) > 0 || line.sku.as_ref() == Some(sku))
             })
             && (!self.filters.waiting || waits(&order).is_some())
+            && (!self.filters.one_sided || order.one_sided().is_some())
             && older_than_s.is_none_or(|least| age_s >= least)
             && newer_than_s.is_none_or(|most| age_s <= most)
             && self.status.is_none_or(|wanted| wanted == status_of(data, place, &order));
@@ -252,6 +257,22 @@ fn waits(order: &Order) -> Option<String> {
     Some(format!("the delivery {} waits: {}", delivery.name, delivery.waits.as_ref()?))
 }
 
+/// The shipment or cancellation that only the shop or only the ERP has.
+fn one_sided(order: &Order) -> Option<String> {
+    let OneSidedUnits { event, units, .. } = order.one_sided()?;
+    Some(match event {
+        OneSided::ShippedInErp => {
+            format!("{units} shipped in the ERP, still open in the shop: fulfil it there")
+        }
+        OneSided::CancelledInShop => format!(
+            "{units} cancelled in the shop, but not in the ERP: cancel or return them there"
+        ),
+        OneSided::CancelledInErp => {
+            format!("{units} cancelled in the ERP, still open in the shop: cancel or ship it there")
+        }
+    })
+}
+
 /// An order as lists show it, with the names that its SKUs have today.
 pub(super) fn summary(data: &Data, place: &OrderPlace, order: &Order) -> OrderSummary {
     let ((channel, id), status) = (place, status_of(data, place, order));
@@ -313,7 +334,7 @@ pub(super) fn summary(data: &Data, place: &OrderPlace, order: &Order) -> OrderSu
         products: products.collect(),
         skus: skus.into_keys().map(Into::into).collect(),
         same_sale: order.same_sale.iter().map(name).collect(),
-        note: waits(order).or(fulfilled).or(note.map(Into::into)),
+        note: waits(order).or(fulfilled).or(note.map(Into::into)).or_else(|| one_sided(order)),
     }
 }
 

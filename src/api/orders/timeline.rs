@@ -45,7 +45,11 @@ pub(crate) async fn get(
         || format!("nothing was heard of an order {text:?} of {channel:?}, or it is forgotten");
     let (place, order) = found.ok_or_else(|| Problem::missing(missing()))?;
     let way = admin.look(move |frozen, history| {
-        let search = BookingSearch { frozen, history, place: &place, order: &order };
+        let delivery = order.delivery.as_ref().and_then(|delivery| {
+            let (erp, id) = order.same_sale.iter().find(|(_, id)| *id == delivery.name)?;
+            by_id(&frozen.data, erp, id)
+        });
+        let search = BookingSearch { frozen, history, place: &place, order: &order, delivery };
         search.way().map_err(|error| Problem::internal(error.to_string()))
     });
     let mut way = way.await?;
@@ -99,12 +103,37 @@ pub(crate) fn with_order(data: &Data, mut movement: MovementDetails) -> Movement
     movement
 }
 
+/// Leaves out the units that only pass between an order and its delivery, or between their locations.
+fn drop_handovers(movements: &mut Vec<Movement>) {
+    use MovementKind::{Adjustment, Cancellation, Fulfilment, Return, Sale};
+    let mut kept: Vec<Movement> = Vec::new();
+    for mut one in movements.drain(..) {
+        for other in kept.iter_mut().filter(|other| other.sku == one.sku) {
+            let is_opposite = match (one.kind, other.kind) {
+                (Sale, Cancellation)
+                | (Cancellation, Sale)
+                | (Fulfilment, Return)
+                | (Return, Fulfilment) => true,
+                (Adjustment, Adjustment) => one.quantity.signum() != other.quantity.signum(),
+                _ => false,
+            };
+            let units = if is_opposite { one.quantity.abs().min(other.quantity.abs()) } else { 0 };
+            one.quantity -= units * one.quantity.signum();
+            other.quantity -= units * other.quantity.signum();
+        }
+        kept.push(one);
+    }
+    movements.extend(kept.into_iter().filter(|one| one.quantity != 0));
+}
+
 /// A search of the history for the bookings of one order.
 struct BookingSearch<'a> {
     frozen: &'a Frozen,
     history: &'a History,
     place: &'a OrderPlace,
     order: &'a Order,
+    /// Its delivery in an ERP, which may book its units.
+    delivery: Option<(OrderPlace, Order)>,
 }
 
 impl BookingSearch<'_> {
@@ -118,8 +147,11 @@ impl BookingSearch<'_> {
         let (mut events, mut sold_at) = (Vec::new(), None);
         for index in entries {
             let lines = self.history.lines(index)?.into_iter().flat_map(|lines| lines.0);
-            let own: Vec<Movement> =
+            let mut own: Vec<Movement> =
                 lines.map(|(movement, _)| movement).filter(|one| self.is_own(one)).collect();
+            if self.delivery.is_some() {
+                drop_handovers(&mut own);
+            }
             let sale = own.iter().find(|movement| movement.kind == MovementKind::Sale);
             sold_at = sold_at.or(sale.map(|sale| sale.time));
             events.extend(self.events(index, own)?);
@@ -137,10 +169,11 @@ impl BookingSearch<'_> {
     }
 
     fn is_own(&self, Movement { channel, reference, .. }: &Movement) -> bool {
-        channel.as_deref() == Some(self.place.0.as_str())
-            && reference
-                .as_ref()
-                .is_some_and(|reference| is_line(self.place, self.order, reference))
+        let delivery = self.delivery.iter().map(|(place, order)| (place, order));
+        delivery.chain([(self.place, self.order)]).any(|(place, order)| {
+            channel.as_deref() == Some(place.0.as_str())
+                && reference.as_ref().is_some_and(|reference| is_line(place, order, reference))
+        })
     }
 
     /// The order's SKUs, by their names of today.

@@ -48,6 +48,13 @@ pub(crate) async fn count(target: &NodeAddress, channel: &str) -> Result<(), Com
     Ok(())
 }
 
+/// Resynchronises a restored ERP, waits for that, and lists the stock that still differs.
+pub(crate) async fn resync(target: &NodeAddress, channel: &str) -> Result<(), CommandError> {
+    ask::<ChannelDetails>(target, ApiCall::post(&["v1", "channels", channel, "resync"])).await?;
+    print(target, &await_count(target, channel).await?);
+    Ok(())
+}
+
 /// Waits for the opening count, and returns the stock that still differs.
 pub(crate) async fn await_count(
     target: &NodeAddress,
@@ -56,8 +63,11 @@ pub(crate) async fn await_count(
     let bar = progress(0);
     let (mut most, mut last, mut gives_up) = (0, 0, Instant::now() + PATIENCE);
     loop {
-        let is_reading =
-            details(target, channel).await?.erp.as_ref().is_some_and(|erp| erp.opening);
+        let is_reading = details(target, channel)
+            .await?
+            .erp
+            .as_ref()
+            .is_some_and(|erp| erp.opening || erp.resyncing);
         let found = differences(target, channel).await?;
         let counting =
             found.items.iter().filter(|found| found.status == DifferenceStatus::Counting).count();

@@ -179,6 +179,15 @@ pub(super) enum ChannelCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
+    /// Resynchronises with an ERP that was restored from a backup: reads its orders again, recreates lost deliveries,
+    /// and replaces the stock on hand by its quantities.
+    #[command(after_help = "Example:\n  stockraft channel resync odoo")]
+    Resync {
+        /// The ERP.
+        channel: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
     /// Sets the location of a channel's place, such as the shop beside the warehouse. Orders of the place take stock
     /// from it.
     #[command(after_help = "Example:\n  stockraft channel place shopify-eu 70002 counter\n  \
@@ -298,6 +307,7 @@ pub(super) async fn run(command: ChannelCommand) -> Result<(), CommandError> {
         }
         ChannelCommand::Compare { channel, target } => erp::compare(&target, &channel).await?,
         ChannelCommand::Count { channel, target } => erp::count(&target, &channel).await?,
+        ChannelCommand::Resync { channel, target } => erp::resync(&target, &channel).await?,
         ChannelCommand::Place { channel, place, location, close: _, target } => {
             let places = [(place, location)].into();
             show(&target, &put_places(&target, &channel, places).await?, |answer| mapped(answer));

@@ -46,6 +46,19 @@ pub enum KeyNeed {
     ByConsent,
     /// Only the seller's consent needs it. It is no key of the config, and is not kept.
     ForConsent,
+    /// It has one of these values. The first is the default.
+    Choice(&'static [KeyChoice]),
+}
+
+/// A value that a person can choose for a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeyChoice {
+    /// The value.
+    pub value: &'static str,
+    /// The word that a person chooses.
+    pub word: &'static str,
+    /// Its effect.
+    pub text: &'static str,
 }
 
 /// A page on which the seller grants the credentials.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use channels::kits::Kit;
 use channels::poll::{PolledRecord, RecordsPage};
-use channels::time;
+use channels::{Understood, time};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use state::Millis;
@@ -84,6 +84,27 @@ impl OdooErp {
         }
         let lists = self.odoo.delivery_lists(names).await?;
         deliveries::read(names, &lists, &self.known).map_err(ApiError::Unreadable)
+    }
+
+    /// The sales and deliveries with these ids, as far as Odoo has them.
+    pub(super) async fn orders(
+        &self,
+        ids: &[String],
+    ) -> Result<BTreeMap<String, Understood>, ApiError> {
+        self.prepare().await?;
+        let (names, sales): (Vec<String>, Vec<String>) =
+            ids.iter().cloned().partition(|id| OrderDelivery::order_of(id).is_some());
+        let deliveries = self.deliveries(&names).await?.into_iter().zip(names);
+        let deliveries = deliveries.filter(|(delivery, _)| !delivery.is_missing);
+        let mut found: BTreeMap<String, Understood> =
+            deliveries.map(|(delivery, name)| (name, delivery.record.understood)).collect();
+        let sales = sales.iter().filter_map(|id| id.parse().ok()).collect();
+        let listed = self.odoo.sales_by_id(&self.known, &sales).await?;
+        for (order, sale) in records(&listed)?.iter().zip(self.read(listed, Millis::MAX).await?) {
+            let id = order.get("id").map(ToString::to_string).unwrap_or_default();
+            found.insert(id, sale.map_err(ApiError::Unreadable)?.order.understood);
+        }
+        Ok(found)
     }
 
     /// Those of these deliveries that Odoo does not have. It tells nobody when one is deleted.

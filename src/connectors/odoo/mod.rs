@@ -8,6 +8,7 @@
 //! | `catalogue` | reads products |
 //! | `erp` | makes polls of these lists |
 //! | `deliveries` | makes and changes the deliveries of other channels' orders |
+//! | `restore` | notices that the database was restored |
 //! | `quantities`, `quants` | set quantities by inventory adjustments |
 //! | `locations`, `places` | check the locations that the config names; list those of an Odoo |
 
@@ -22,6 +23,7 @@ mod places;
 pub mod quantities;
 mod quants;
 mod records;
+mod restore;
 mod rules;
 mod settings;
 pub(crate) mod source;

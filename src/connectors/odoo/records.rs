@@ -111,7 +111,16 @@ impl Odoo {
 
     /// One sale: a list with one `sale.order`, or an empty one.
     pub(super) async fn sale(&self, known: &Known, id: u64) -> Result<Bytes, ApiError> {
-        self.by_id("sale.order", &[id].into(), &sale_fields(known)).await
+        self.sales_by_id(known, &[id].into()).await
+    }
+
+    /// The sales with these ids.
+    pub(super) async fn sales_by_id(
+        &self,
+        known: &Known,
+        ids: &BTreeSet<u64>,
+    ) -> Result<Bytes, ApiError> {
+        self.by_id("sale.order", ids, &sale_fields(known)).await
     }
 
     /// All records that are needed to parse some sales. Each list is read once for all of them, one list after the

@@ -1,9 +1,13 @@
 //! An Odoo database as an [`OrderSource`].
 
+use std::collections::BTreeMap;
+
 use async_trait::async_trait;
+use channels::Understood;
 use channels::catalogue::{CataloguePage, ChangedProducts, LookedUp};
 use channels::kits::Kit;
 use channels::poll::{PolledRecord, RecordsPage};
+use state::erp::RecordMarks;
 
 use super::OdooErp;
 use crate::OrderSource;
@@ -78,5 +82,13 @@ impl Erp for OdooSource {
 
     async fn missing_deliveries(&self, names: &[String]) -> Result<Vec<String>, ApiError> {
         self.0.missing_deliveries(names).await
+    }
+
+    async fn check_marks(&self, marks: RecordMarks) -> Result<Option<RecordMarks>, ApiError> {
+        self.0.odoo.check_marks(marks).await
+    }
+
+    async fn orders(&self, ids: &[String]) -> Result<BTreeMap<String, Understood>, ApiError> {
+        self.0.orders(ids).await
     }
 }

@@ -46,6 +46,15 @@ impl Version {
         if self < Self(17, 0) { "reserved_availability" } else { "quantity" }
     }
 
+    /// The field of an open `stock.move.line` with its reserved units, in the product's unit of measure.
+    pub(super) fn line_reserved_units(self) -> &'static str {
+        match self {
+            version if version < Self(16, 0) => "product_qty",
+            version if version < Self(17, 0) => "reserved_qty",
+            _ => "quantity_product_uom",
+        }
+    }
+
     /// Returns true if a move may have moved more than its demand says. Until Odoo 16 the demand is adjusted.
     pub(super) fn has_unplanned(self) -> bool {
         self >= Self(17, 0)

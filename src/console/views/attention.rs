@@ -129,6 +129,9 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
         Action::Resume => {
             vec![Button { is_action: true, ..link("Update again", "channels/switch", &[channel, ("to", "resume")]) }, shop]
         }
+        Action::Resync => {
+            vec![Button { is_action: true, ..link("Resynchronise", "channels/switch", &[channel, ("to", "resync")]) }, shop]
+        }
         Action::Redrive => {
             vec![action("Try again", "retry", &[channel]), link("Technical details", "system/topic", &[("topic", DELIVERIES_TOPIC)])]
         }

@@ -29,6 +29,7 @@ pub(super) const fn of_command(command: &Command) -> &'static str {
         Command::TakeOpening { .. } => "command take opening",
         Command::Connection { .. } => "command connection",
         Command::Checkout { .. } => "command checkout",
+        Command::Resync { .. } => "command resync",
         Command::Overrule { .. } => "command overrule",
         Command::Change { .. } => "command change",
         Command::RemoveChannel { .. } => "command remove channel",

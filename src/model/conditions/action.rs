@@ -15,7 +15,7 @@ named_enum! {
         SetPlace = "set_place", LinkListings = "link_listings", Count = "count", Push = "push",
         Redrive = "redrive", DecideDrift = "decide_drift", DecideFeed = "decide_feed",
         DecideDrifts = "decide_drifts",
-        CloseOrder = "close_order", ListDeliveries = "list_deliveries",
+        CloseOrder = "close_order", ListDeliveries = "list_deliveries", Resync = "resync",
         DecideBackorders = "decide_backorders", ListBackorders = "list_backorders",
         ListLocations = "list_locations",
         KeepLocation = "keep_location", TestMessage = "test_message", Audit = "audit",
@@ -62,6 +62,7 @@ impl Action {
             Self::DecideFeed => "feed accept|reject {feed}",
             Self::CloseOrder => "order close {channel} {order} --as shipped|cancelled",
             Self::ListDeliveries => "order list --waiting",
+            Self::Resync => "channel resync {channel}",
             Self::TestMessage => "attention test",
             Self::Audit => "audit< {channel}>",
         })

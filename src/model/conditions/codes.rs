@@ -250,6 +250,15 @@ codes! {
     DeliveryWaits = delivery_waits(delivery, order, products): ErpDelivery, Warning, OpenOrder,
         "The delivery< {delivery}> for order {order} waits<: {products}>.",
         "Finish the delivery in the ERP.";
+    ShippedInErp = shipped_in_erp(order, erp, units, products): ErpDelivery, Warning, OpenOrder,
+        "Order {order} is still open in its shop, and {erp} has shipped {units:unit}<: {products}>.",
+        "Fulfil the order in the shop. Its units are not deducted again.";
+    CancelledInShop = cancelled_in_shop(order, erp, units, products): ErpDelivery, Warning, OpenOrder,
+        "Order {order} was cancelled or reduced in its shop, and {erp} has shipped or reserved {units:unit} too many<: {products}>.",
+        "Cancel them in the ERP, or record their return there. Dismiss this if the customer keeps them.";
+    CancelledInErp = cancelled_in_erp(order, erp, units, products): ErpDelivery, Warning, OpenOrder,
+        "Order {order} is still open in its shop, and {erp} has cancelled {units:unit}<: {products}>.",
+        "Cancel the order in the shop, or ship it. Until then, its units stay off sale.";
     LocationUnsold = location_unsold(location, available, products): UnsoldLocation, Warning, KeepLocation,
         "No shop sells from the location {location}, which has {available:unit} of {products}.",
         "If its name is misspelt, book the units at the right location. Otherwise set its kind, or let a shop sell from it.";
@@ -455,6 +464,13 @@ codes! {
         "{channel} is the master of its stock. It is only listened to, and its stock is compared with the stock here.", "";
     ErpDelivers = erp_delivers(channel): ShopWarning, Info, None,
         "The orders of the other shops become deliveries in {channel}, and its stock is compared with the stock here.", "";
+    ErpRestored = erp_restored(channel): ShopDown, Critical, Resync,
+        "{channel} has lost records, as after a restore from a backup. Its sales and stock are no longer read, and it gets no \
+         deliveries.",
+        "Enter its lost receipts and sales again, then resynchronise: its quantities replace the stock here. If it was not \
+         restored, check the companies of its user.";
+    ErpResyncing = erp_resyncing(channel): ShopWarning, Info, None,
+        "{channel} is being resynchronised. Its changes are read after that.", "";
     ErpLocations = erp_locations(channel, locations): ShopWarning, Info, None,
         "Locations of {channel}: {locations}", "";
     DeliveriesWaiting = deliveries_waiting(channel, orders, first): ErpDelivery, Info, ListDeliveries,

@@ -14,12 +14,13 @@ use base::Backoff;
 use channels::Understood;
 use connectors::erp::{Delivered, DeliveryPlan, Erp};
 use state::command::Fact;
-use state::erp::{DeliveryReport, ErpFact, OrderDelivery};
+use state::erp::{DatabaseEvent, DatabaseStage, DeliveryReport, ErpFact, OrderDelivery};
 use state::machine::versions::Feature;
 use state::order::{Order, OrderPlace, OrderSet};
 use state::{Data, State};
 use tokio::time::Instant;
 
+use super::resync::ResyncWalk;
 use super::{IDLE, LOOK, ORDERS_MAX, PATIENCE, PollPause, Poller};
 use crate::inbox::RecordStore;
 use crate::metrics::notes::{ChannelWork, NoteKind};
@@ -42,6 +43,7 @@ struct Progress {
     walk_at: Instant,
     open_after: Option<u64>,
     waiting_after: Option<u64>,
+    resync: ResyncWalk,
 }
 
 /// When an order may be worked on again, and how often that failed.
@@ -86,18 +88,19 @@ fn plan_of(data: &Data, erp: &str, place: &OrderPlace) -> Option<(DeliveryPlan, 
 }
 
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
-    /// Works on the deliveries while this node polls the channel, if that is an ERP.
+    /// Works on the deliveries and on a resync while this node polls the channel, if that is an ERP.
     pub(super) async fn deliver(&self) {
         let Some(erp) = self.source.erp() else { return };
         let mut changed = self.cluster.watch();
         let (tried, walk_at) = (BTreeMap::new(), Instant::now());
-        let mut progress = Progress { tried, walk_at, open_after: None, waiting_after: None };
+        let (open_after, waiting_after, resync) = Default::default();
+        let mut progress = Progress { tried, walk_at, open_after, waiting_after, resync };
         loop {
             changed.borrow_and_update();
             let (name, notes) = (&self.channel.name, &self.measures.notes);
             match self.work(erp, &mut progress).await {
                 Ok(true) => continue,
-                Ok(false) => {}
+                Ok(false) | Err(PollPause::Restored) => {}
                 Err(why) => {
                     self.failed(&why, "a delivery is tried again later");
                     notes.set(
@@ -117,10 +120,27 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
 
     /// Does some of the work. Returns true if more may be due at once.
     async fn work(&self, erp: &dyn Erp, progress: &mut Progress) -> Result<bool, PollPause> {
-        if !self.delivers().await? {
-            return Ok(false);
+        let (delivers, database, now) = (self.delivers().await?, self.database(), Instant::now());
+        match database.stage {
+            _ if !self.is_mine() => return Ok(false),
+            DatabaseStage::Restored(_) => {
+                // The records may come back, with a newer backup or with the user's permissions.
+                if progress.walk_at <= now {
+                    progress.walk_at = now + WALK_EVERY;
+                    self.check_database().await?;
+                }
+                return Ok(false);
+            }
+            DatabaseStage::Orders => {
+                return self.read_again(erp, &database, &mut progress.resync).await;
+            }
+            DatabaseStage::Deliveries if !delivers || self.is_delivered() => {
+                self.note_database(&database, DatabaseEvent::Finished(database.stage)).await?;
+                return Ok(false);
+            }
+            _ if !delivers => return Ok(false),
+            _ => {}
         }
-        let now = Instant::now();
         let mut due: Vec<OrderPlace> = self.cluster.look(|state| {
             let tried = &mut progress.tried;
             tried.retain(|_, tried| {
@@ -135,6 +155,9 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             progress.walk_at = now + WALK_EVERY;
             due.extend(self.walk(erp, progress).await?);
         }
+        if !due.is_empty() && database.is_followed() {
+            self.check_database().await?;
+        }
         for place in due {
             let outcome = self.deliver_one(erp, &place).await;
             let tried = progress.tried.entry(place).or_insert(Attempt { next: now, failures: 0 });
@@ -147,6 +170,11 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             self.measures.notes.set(&self.channel.name, ChannelWork::Deliveries, None);
         }
         Ok(is_full)
+    }
+
+    /// Returns true if no delivery is due.
+    fn is_delivered(&self) -> bool {
+        self.cluster.look(|state| state.orders_in(OrderSet::Undelivered).next().is_none())
     }
 
     /// Tells the state what the config says. Returns true if this node makes deliveries now.

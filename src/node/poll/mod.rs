@@ -21,6 +21,7 @@
 //! | `silenced` | finds webhooks that were made by hand, and that the channel has switched off |
 //! | `erp`, `deliveries` | report the stock and the kits of an ERP; make its deliveries |
 //! | `mirror` | reads the stock that the channel keeps for the seller |
+//! | `resync` | notices that an ERP was restored, and reads its orders again |
 //! | `catalogue` | reads the catalogue, and fetches single listings |
 //! | `products` | polls changed products, and searches for the successors of deleted listings |
 //! | `audit` | compares the channel's lists with the ledger |
@@ -39,6 +40,7 @@ mod mirror;
 mod pages;
 mod products;
 mod quick;
+mod resync;
 mod round;
 mod shipped;
 mod silenced;
@@ -135,6 +137,9 @@ enum PollPause {
     /// The pages of a poll would never end.
     #[error("{0}")]
     Endless(String),
+    /// The ids of an ERP may mean other records than the state has.
+    #[error("its database was restored, and is not resynchronised yet")]
+    Restored,
 }
 
 impl PollPause {
@@ -143,7 +148,7 @@ impl PollPause {
         match self {
             Self::Api(error) => error.passes(),
             Self::Later(_) => true,
-            Self::Endless(_) => false,
+            Self::Endless(_) | Self::Restored => false,
         }
     }
 
@@ -153,7 +158,7 @@ impl PollPause {
         let (is_outage, wait_ms) = match self {
             Self::Api(error) => (error.may_be_outage(), error.wait_ms()),
             Self::Later(_) => (true, 0),
-            Self::Endless(_) => (false, 0),
+            Self::Endless(_) | Self::Restored => (false, 0),
         };
         let longest = if is_outage { Duration::from_millis(OUTAGE_PAUSE_MS_MAX) } else { backoff };
         backoff.min(longest).max(Duration::from_millis(wait_ms))
@@ -195,7 +200,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         loop {
             changed.borrow_and_update();
             time.follow(self.cluster.look(|state| state.data().now));
-            if !self.is_mine() || self.stage() == Stage::Catalogue {
+            if !self.is_mine() || self.stage() == Stage::Catalogue || !self.database().is_followed()
+            {
                 self.measures.poll_pace(name, None);
                 if Instant::now() >= prepare_at {
                     prepare_at = Instant::now() + every.max(PREPARED);
@@ -363,6 +369,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             Err(ApiError::Refused(why)) if is_given_up => given_up(&why),
             Err(error) => return Err(error.into()),
         };
+        self.check_database().await?;
         self.keep_record(record).await?;
         self.measures.fetched.get_or_create(&metrics::of(&self.channel.name)).inc();
         // A webhook that is sent before its change is committed may have the former order fetched.
@@ -434,6 +441,10 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         page: Result<RecordsPage, ApiError>,
     ) -> Result<bool, PollPause> {
         let mut page = page?;
+        // A restore interrupts the ERP, so it is before the first page or has put the poll off.
+        if round.page.is_none() || round.delays > 0 {
+            self.check_database().await?;
+        }
         let (content, shipped) = (pages::content(&page), self.shipped(&page.records));
         erp::take_on_hand(&mut page.records, round);
         self.note_new_sales(&page.records);
@@ -544,8 +555,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 self.measures.notes.set(&self.channel.name, ChannelWork::Locations, locations);
                 None
             }
-            // That is a fault of this node, not of the channel.
-            Err(PollPause::Later(_)) => return,
+            // The first is a fault of this node, and the second has a condition of its own.
+            Err(PollPause::Later(_) | PollPause::Restored) => return,
             Err(PollPause::Endless(why)) => return self.note_pages(Some(why)),
             Err(PollPause::Api(error)) => match fault::note(self.channel.kind, error, delays) {
                 None => return,

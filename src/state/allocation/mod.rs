@@ -213,7 +213,8 @@ impl Data {
     }
 
     /// Returns true if a channel shows the stock on hand, as an ERP does.
-    pub(crate) fn shows_on_hand(&self, channel: &str) -> bool {
+    #[must_use]
+    pub fn shows_on_hand(&self, channel: &str) -> bool {
         self.channels.get(channel).is_some_and(|known| known.definition.shows_on_hand())
     }
 

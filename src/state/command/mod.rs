@@ -345,6 +345,12 @@ pub enum Command {
         /// `None` lets the kind follow from the location's manager.
         kind: Option<LocationKind>,
     },
+    /// Has the orders and the stock of an ERP read again, because its database was restored.
+    #[serde(rename = "since 4: Resync")]
+    Resync {
+        /// The ERP.
+        channel: String,
+    },
 }
 
 /// A dead letter by its log index and number, and the facts to apply now; `None` forgets the letter.

@@ -145,6 +145,7 @@ impl State {
             return level?.compared_with(channel).map(|_| sku.clone());
         }
         let is_opening = known.erp.opening.is_some() && !data.is_counted(&sku, &row.location);
+        let is_opening = is_opening || known.erp.counts_all();
         let is_news =
             match level.as_ref().and_then(|level| Some((level, level.compared_with(channel)?))) {
                 Some((level, compared)) => {
@@ -171,6 +172,7 @@ impl State {
             return work.touch(&sku, None);
         }
         let is_opening = known.erp.opening.is_some() && !self.data.is_counted(&sku, location);
+        let is_opening = is_opening || known.erp.counts_all();
         // Readings find the differences of a listing that is pushed.
         let is_pushed = known.definition.is_told()
             && self.listed_at(&sku, location).iter().any(|(key, _)| key.channel() == channel);

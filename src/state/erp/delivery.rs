@@ -14,6 +14,7 @@ use super::ErpOrigin;
 use crate::allocation::sums::is_sum;
 use crate::machine::State;
 use crate::machine::data::Data;
+use crate::machine::versions::Feature;
 use crate::order::{LinePlaces, LineUnits, Order, OrderLine, OrderPlace, OrderSet};
 use crate::stock::kits::Parts;
 use crate::sync::owners::shortened;
@@ -130,7 +131,7 @@ fn located(
 }
 
 /// Adds up the lines of orders by SKU and location. `units` returns the wanted and the shipped units of a line.
-fn sum<'a>(
+pub(super) fn sum<'a>(
     data: &Data,
     orders: impl Iterator<Item = &'a Order>,
     units: impl Fn(&OrderLine) -> [i64; 2],
@@ -171,7 +172,7 @@ fn sum<'a>(
 }
 
 /// The units that an order asks for. Units that its channel wrote off reach no customer.
-fn asked_by(data: &Data, order: &Order) -> Vec<DeliveryLine> {
+pub(super) fn asked_by(data: &Data, order: &Order) -> Vec<DeliveryLine> {
     sum(data, core::iter::once(order), |line| {
         let units = line.decided(order.whole);
         let written_off = line.written_off(order.whole).min(units.fulfilled);
@@ -250,11 +251,17 @@ impl State {
         let Some(order) = self.order(place) else { return };
         let others = order.same_sale.iter().filter_map(|of| Some((of.clone(), self.order(of)?)));
         let mut sale: Vec<(OrderPlace, Order)> = others.collect();
+        let before = order.delivery.clone().filter(|_| self.uses(Feature::ErpOrders));
         sale.push((place.clone(), order));
         sale.sort_by(|(one, _), (other, _)| one.cmp(other));
         self.plan_delivery(&mut sale);
+        self.compare_sides(&mut sale);
         for (of, mut order) in sale {
             if let Some(delivery) = order.delivery.as_mut().filter(|_| of == *place) {
+                // Planning again is no news of the sale, so a wait ends only if other units are due.
+                if let Some(before) = before.as_ref().filter(|before| before.due == delivery.due) {
+                    delivery.waits.clone_from(&before.waits);
+                }
                 change(delivery);
             }
             self.put_order(of, &order);

@@ -6,10 +6,14 @@
 //! | `free` | takes units off sale that the ERP does not call free, and announces its purchase orders |
 //! | `order` | what an ERP says about an order besides its lines: its shipments, and whose copy it is |
 //! | `delivery` | the deliveries that orders of other channels need in the ERP |
+//! | `one_sided` | shipments and cancellations that only the ERP or only the shop has |
+//! | `database` | notices that the ERP was restored, and keeps the progress of a resync |
 
 mod comparison;
+mod database;
 mod delivery;
 mod free;
+mod one_sided;
 mod order;
 
 use alloc::boxed::Box;
@@ -22,8 +26,10 @@ use crate::Millis;
 use crate::order::{LineImage, OrderTraits};
 
 pub use comparison::{DifferenceCause, OnHand};
+pub use database::{DatabaseEvent, DatabaseStage, ErpDatabase, RecordMark, RecordMarks};
 pub use delivery::{DeliveryLine, DeliveryReport, OrderDelivery};
 pub use free::{BlockReason, ErpLevel, FreeStock, OpenMove};
+pub use one_sided::{OneSided, OneSidedUnits};
 pub use order::{ErpImage, ErpOrder, ErpOrigin, LineLocation, OrderMove};
 
 /// An event that only an ERP reports.
@@ -69,6 +75,14 @@ pub enum ErpFact {
     /// A whole poll had no quantity for these levels, by SKU and location, although they [follow the ERP](ErpLevel).
     #[serde(rename = "since 4: Unreported")]
     Unreported(Vec<(String, String)>),
+    /// A node has checked the ERP's database, or worked on its resync.
+    #[serde(rename = "since 4: Database")]
+    Database {
+        /// [`ErpDatabase::resynced`] when the node began. The event is void after another resync.
+        resynced: Millis,
+        /// The outcome.
+        event: DatabaseEvent,
+    },
 }
 
 /// The state of a channel that only an ERP has.
@@ -82,4 +96,7 @@ pub struct ErpChannel {
     pub opening: Option<Millis>,
     /// When a person said that the ledger is right about all differences. Polls end their disputes.
     pub overruled: Millis,
+    /// Whether its ids still mean the records that the ledger knows.
+    #[serde(with = "formats::since_4")]
+    pub database: ErpDatabase,
 }

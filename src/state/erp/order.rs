@@ -30,12 +30,15 @@ pub struct ErpImage {
 pub struct ErpOrder {
     /// Who made it.
     pub origin: ErpOrigin,
-    /// True once goods have left for it; of a delivery, once fewer have left without a backorder. From then on, a line
-    /// that the warehouse has ended is final.
+    /// True once goods have left for it; of a delivery, once fewer have left without a backorder, or some have left
+    /// elsewhere. From then on, a line that the warehouse has ended is final.
     pub has_shipped: bool,
     /// The goods as they were ordered, by which its original is told from another order with the same number. Empty if
     /// it names no number.
     pub ordered: Vec<LineImage>,
+    /// True if a supplier, or a warehouse that the ledger lacks, ships some of its goods. Its lines leave these out.
+    #[serde(with = "formats::since_4")]
+    pub ships_elsewhere: bool,
 }
 
 /// Who made an order in an ERP.
@@ -59,6 +62,9 @@ pub struct LineLocation {
     pub line: String,
     /// The ledger's location.
     pub location: String,
+    /// The units that each location ships or has shipped, if there are several.
+    #[serde(with = "formats::since_4")]
+    pub units: Vec<(String, i64)>,
 }
 
 /// A shipment or a return of one line.
@@ -206,9 +212,18 @@ impl State {
             return;
         }
         order.erp = Some(image.order.clone().into());
-        for LineLocation { line: id, location } in &image.locations {
-            if let Some(line) = order.lines.get_mut(id).filter(|line| line.location != *location) {
+        for LineLocation { line: id, location, units } in &image.locations {
+            let Some(line) = order.lines.get_mut(id) else { continue };
+            if line.location != *location {
                 order.places.entry(id.clone()).or_default().relocate(line, location);
+            }
+            if self.uses(Feature::ErpOrders) && (!units.is_empty() || order.places.contains_key(id))
+            {
+                let bounded = |(at, units): &(String, i64)| {
+                    (at.clone(), (*units).clamp(0, limits::QUANTITY_MAX))
+                };
+                order.places.entry(id.clone()).or_default().assigned =
+                    units.iter().map(bounded).collect();
             }
         }
     }

@@ -9,7 +9,7 @@ use super::{Cause, NotApplied, next_letter};
 use crate::command::CloseOrder;
 use crate::limits;
 use crate::machine::{State, Work};
-use crate::order::{CloseAs, Closing, Order, OrderPlace, OrderStatus, RemainingUnits};
+use crate::order::{CloseAs, Closing, LineBefore, Order, OrderPlace, OrderStatus, RemainingUnits};
 
 impl State {
     /// Records how many units of some lines will still be shipped. Their other open units are written off.
@@ -78,6 +78,39 @@ impl State {
         // A line without a SKU has its dead letter already.
         let _ = self.settle_order(work, context, (place, known), &lines, Some(now));
         Ok(())
+    }
+
+    /// Takes back all that an order of a restored ERP has booked, and forgets it. The other orders of its sale take over
+    /// their units.
+    pub(super) fn withdraw_order(&mut self, work: &mut Work, cause: Cause<'_>, id: &str) {
+        let place: OrderPlace = (cause.channel.into(), id.into());
+        let Some(mut order) = self.order(&place) else { return };
+        for line in order.lines.values_mut() {
+            (line.quantity, line.before) = (0, LineBefore::default());
+            line.removals.clear();
+            line.early.clear();
+            line.part.iter_mut().for_each(|part| part.closings.clear());
+        }
+        order.erp.iter_mut().for_each(|erp| erp.has_shipped = false);
+        let (lines, now) = (order.lines.keys().cloned().collect(), work.stamp.now);
+        // Nothing is left that could wait for a SKU, and the count of the resync corrects a level at its bounds.
+        let _ = self.settle_order(
+            work,
+            OrderContext::new(cause),
+            (place.clone(), order),
+            &lines,
+            Some(now),
+        );
+        let Some(order) = self.data.orders.remove(&place).map(|order| order.get()) else { return };
+        self.forget_order(&place, &order);
+        for other in &order.same_sale {
+            let Some(mut known) = self.order(other) else { continue };
+            known.same_sale.retain(|of| *of != place);
+            self.put_order(other.clone(), &known);
+        }
+        if let Some(other) = order.same_sale.first() {
+            self.plan_delivery_again(other, |_| {});
+        }
     }
 
     /// Refuses to free units that a requested movement has freed already.

@@ -6,7 +6,7 @@
 //! | `orders`, `settling`, `context` | facts about orders, and the movements that follow |
 //! | `numbers`, `copies`, `differing` | numbers that are given out again, and copies of orders |
 //! | `fulfilled` | orders that a marketplace ships, and their copies |
-//! | `endings` | units that will never be shipped, and orders that a person closes |
+//! | `endings` | units that will never be shipped, orders that a person closes, and those that an ERP has lost |
 //! | `places`, `renaming` | units of orders that move to another location, or to another SKU |
 //! | `shipments` | the times at which goods moved |
 //! | `products` | lines that change their product |
@@ -38,7 +38,7 @@ use crate::collections::dedup::{KeyMeaning, Seen};
 use crate::command::origin::SequenceVerdict;
 use crate::command::reply::{AnsweredRequest, BodyToKeep, RequestRefusal, StoredContent};
 use crate::command::{Delivery, Fact, Letter, ListingSpec, Segment, Text};
-use crate::erp::ErpFact;
+use crate::erp::{DatabaseEvent, ErpFact};
 use crate::links::names::Waiter;
 use crate::listing::ListingKey;
 use crate::machine::data::{DeadLetter, Reload};
@@ -278,6 +278,13 @@ impl State {
                 known.erp.delivers = *delivers && !known.definition.is_told();
             }
             ErpFact::Delivered(report) => self.note_delivered(report),
+            ErpFact::Database { resynced, .. } if *resynced != known.erp.database.resynced => {}
+            ErpFact::Database { event: DatabaseEvent::Forget(order), .. } => {
+                self.withdraw_order(work, cause, order);
+            }
+            ErpFact::Database { event, .. } => {
+                self.note_database(work.stamp.now, cause.channel, event);
+            }
         }
         Ok(())
     }

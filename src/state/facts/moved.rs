@@ -51,6 +51,10 @@ impl State {
         cause: Cause<'_>,
         moved: &StockMove,
     ) -> Result<(), NotApplied> {
+        // The count of a resync includes it, and its id may be another movement's by now.
+        if moved.version < self.data.resynced(cause.channel) {
+            return Ok(());
+        }
         let (listing, sku) = (moved.listing.as_deref(), moved.sku.as_deref());
         let Some(sku) = self.data.names.resolve(cause.channel, listing, sku) else {
             let Some(listing) = listing else {
@@ -113,7 +117,8 @@ impl State {
             self.book(work, &booking)
         };
         if let Err(refusal) = booked {
-            self.data.stock_moves.remove(&(cause.channel.into(), moved.id.as_str().into()));
+            let key = self.data.movement_key(cause.channel, &moved.id);
+            self.data.stock_moves.remove(&key);
             return Err(refusal.reason().into());
         }
         self.hear(&booking);
@@ -157,13 +162,14 @@ impl State {
 
     /// Returns true if a movement is booked, false if it waits for a mapping, and `None` if it is not known.
     pub(crate) fn told(&self, channel: &str, id: &str) -> Option<bool> {
-        let known = self.data.stock_moves.get(&(channel.into(), id.into())).copied();
-        known.or_else(|| self.data.summaries.has_reported(channel, id).then_some(true))
+        let key = self.data.movement_key(channel, id);
+        let known = self.data.stock_moves.get(&key).copied();
+        known.or_else(|| self.data.summaries.has_reported(channel, &key.1).then_some(true))
     }
 
     /// Remembers the id of a movement that is booked, or that waits for a mapping.
     pub(crate) fn note_told(&mut self, work: &Work, channel: &str, id: &str, is_booked: bool) {
-        let place = (channel.into(), id.into());
+        let place = self.data.movement_key(channel, id);
         if let Some(known) = self.data.stock_moves.get_mut(&place) {
             *known = is_booked;
             return;

@@ -65,7 +65,7 @@ impl State {
         let Some(mut orders) = others.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())
         else {
             order.keep_parts();
-            order.differs_from_copies = false;
+            (order.differs_from_copies, order.unmatched) = (false, None);
             let mut alone = [(place, order)];
             let all = leave_to_marketplace(&mut alone)
                 .then(|| alone[0].1.lines.keys().cloned().collect());
@@ -95,6 +95,7 @@ impl State {
             date_goods(&mut orders, happened);
         }
         self.plan_delivery(&mut orders);
+        self.compare_sides(&mut orders);
         let doubted = if keeps_shipments { self.compare_copies(&mut orders) } else { Vec::new() };
         let is_sale_in_erp = orders.iter().any(|(_, order)| order.erp.is_some());
         let mut outcome = Ok(());

@@ -422,9 +422,8 @@ impl State {
                 self.put_places(work, &channel, places, sums)
             }
             Command::Read { channel, listing } => self.read_now(work, &channel, &listing),
-            Command::TakeOpening { channel } => {
-                self.change_erp(now, &channel, |erp| erp.opening = Some(now))
-            }
+            Command::TakeOpening { channel } => self.take_opening(now, &channel),
+            Command::Resync { channel } => self.resync(now, &channel),
             Command::Overrule { channel: c } => self.change_erp(now, &c, |erp| erp.overruled = now),
             Command::Change { step, token } => {
                 work.with_token(token, |work| self.change_step(work, step))

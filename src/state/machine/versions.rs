@@ -84,6 +84,8 @@ pub enum Feature {
     Removals,
     /// Units that an ERP does not call free are off sale, its purchase orders are incoming, and their receipts count once.
     FreeStock,
+    /// An ERP's order may leave several locations, is compared with its original, and is read again after a restore.
+    ErpOrders,
     /// A channel can accept edits in its admin, and the drifts of a listing add up.
     Edits,
     /// A catalogue says which listings keep selling at 0, and a person says whether that is intended.
@@ -125,6 +127,7 @@ impl Feature {
             | Self::Shipments
             | Self::Removals
             | Self::FreeStock
+            | Self::ErpOrders
             | Self::Edits
             | Self::Backorders
             | Self::Locations

@@ -26,6 +26,8 @@ pub enum OrderSet<'a> {
     DeliveryWaits,
     /// Orders that [differ from their copies](Order::differs_from_copies).
     Differing,
+    /// Orders with a [one-sided](Order::one_sided) shipment or cancellation.
+    OneSided,
     /// Orders with committed units that a sum of a channel has drawn from a location.
     Drawn {
         /// The channel.
@@ -56,6 +58,7 @@ impl OrderSet<'_> {
             Self::Undelivered => (4, ""),
             Self::DeliveryWaits => (5, ""),
             Self::Differing => (6, ""),
+            Self::OneSided => (7, ""),
             Self::Drawn { channel, site, sku, location } => {
                 return hash_of(&[channel, site, sku, location]);
             }
@@ -113,6 +116,7 @@ fn sets(channel: &str, order: &Order) -> BTreeSet<u64> {
     let numbers = numbers.chain(&order.name);
     let mut sets: BTreeSet<u64> = numbers.map(|number| OrderSet::Naming(number).hash()).collect();
     sets.extend(order.differs_from_copies.then(|| OrderSet::Differing.hash()));
+    sets.extend(order.one_sided().map(|_| OrderSet::OneSided.hash()));
     if let Some(delivery) = &order.delivery {
         sets.extend(delivery.is_due().then(|| OrderSet::Undelivered.hash()));
         sets.extend(delivery.waits.as_ref().map(|_| OrderSet::DeliveryWaits.hash()));

@@ -34,7 +34,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::command::Text;
-use crate::erp::{ErpOrder, OrderDelivery};
+use crate::erp::{ErpOrder, OneSidedUnits, OrderDelivery};
 use crate::ledger::MovementKind;
 use crate::limits::LATE_MS;
 use crate::listing::UNKNOWN_UNITS_MAX;
@@ -158,6 +158,9 @@ pub struct Order {
     /// The channel that ships its original from a [mirror](crate::locations::Mirror), if it is the copy of such an order.
     #[serde(with = "formats::since_4")]
     pub fulfilled_by: Option<String>,
+    /// Set on one order of a sale if its shop and an ERP disagree: see [`Order::one_sided`].
+    #[serde(with = "formats::since_4")]
+    pub unmatched: Option<OneSidedUnits>,
 }
 
 /// One line, merged.

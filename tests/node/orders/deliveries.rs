@@ -1,11 +1,12 @@
 //! Promise: each order of a shop makes exactly one delivery in Odoo, which follows the order.
 
 use marketplace::shopify::sign::WebhookTopic;
-use marketplace::{ShopFaults, ShopKind, SimulatedShop};
+use marketplace::{ShopFaults, ShopKind, ShopOptions, SimulatedShop};
 use serde_json::{Value, json};
 use testkit::{Node, until_true};
 
 use crate::channels::erp::call;
+use crate::orders::search::run;
 use crate::support::api::{attention, await_attention};
 use crate::support::seller::{Seller, shop, shows};
 
@@ -101,6 +102,10 @@ async fn a_delivery_follows_its_order_and_the_warehouse() {
     let backorder = json!({ "ids": [transfers(odoo, order).await[1]["id"]] });
     call(odoo, "stock.picking", "button_validate", &backorder).await;
     seller.has("MUG", "on_hand", 15).await;
+    let item = await_attention(seller.node(), "erp_delivery").await;
+    assert_eq!(item["code"], "shipped_in_erp", "{item}");
+    let listed = run(seller.node(), &["order", "list", "--one-sided"]).await.unwrap();
+    assert!(listed.contains("4 shipped in the ERP"), "{listed}");
     store.ship(order).unwrap();
 
     let deleted = store.sell_one("MUG", 1).unwrap();
@@ -119,6 +124,9 @@ async fn a_delivery_follows_its_order_and_the_warehouse() {
     store.ship(lost).unwrap();
     moves_are(odoo, lost, &[("done", 1.0), ("done", 3.0)]).await;
     agree(seller.node()).await;
+    assert_eq!(attention(seller.node(), "erp_delivery").await, None);
+    let way = seller.node().get(&format!("/v1/orders/shopify/{order}/way")).await;
+    assert!(!way["events"].to_string().contains("cancellation"), "{way}");
     shows(store, &[("MUG", 10)]).await;
 }
 
@@ -146,4 +154,36 @@ async fn lots_and_unknown_products_wait_for_a_person() {
     assert_eq!(waiting["items"][0]["order"], partly.to_string(), "{waiting}");
     agree(seller.node()).await;
     shows(store, &[("MUG", 15), ("LOT-TEA", 18), ("JUG", 19)]).await;
+}
+
+// The new sale has the id of the lost one, and would change that order. The count must not bring back the mugs that the
+// store has shipped.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restored_odoo_is_noticed_and_resynchronised() {
+    let mut seller = open().await;
+    let lost = seller.shops[1].sell_one("MUG", 5).unwrap();
+    let shipped = seller.shops[0].sell_one("MUG", 2).unwrap();
+    seller.shops[0].ship(shipped).unwrap();
+    moves_are(&seller.shops[1], shipped, &[("done", 2.0)]).await;
+    shows(&seller.shops[0], &[("MUG", 13)]).await;
+    let calls = seller.shops[1].calls().len();
+    until_true("it is polled again", async || seller.shops[1].calls().len() > calls + 30).await;
+
+    let former = seller.shops.pop().unwrap();
+    let options = ShopOptions { listen: former.address(), ..former.options().clone() };
+    former.shutdown().await;
+    seller.shops.push(SimulatedShop::start(options).await.unwrap());
+    let [store, odoo] = &seller.shops[..] else { panic!("two shops") };
+    assert_eq!(odoo.sell_one("LOT-TEA", 3).unwrap(), lost);
+    seller.reports("odoo", "erp_restored").await;
+    assert_eq!(store.available("LOT-TEA"), Some(20));
+
+    let refused = run(seller.node(), &["channel", "resync", "shopify"]).await.unwrap_err();
+    assert!(refused.contains("no ERP"), "{refused}");
+    run(seller.node(), &["channel", "resync", "odoo"]).await.unwrap();
+    moves_are(odoo, shipped, &[("done", 2.0)]).await;
+    shows(store, &[("MUG", 18), ("LOT-TEA", 17)]).await;
+    odoo.ship(lost).unwrap();
+    seller.has("LOT-TEA", "on_hand", 17).await;
+    agree(seller.node()).await;
 }

@@ -52,13 +52,20 @@ async fn kind(Path(name): Path<String>) -> Result<Json<KindDetails>, Problem> {
     let key = |asked: &connect::AskedKey| {
         let (need, usually) = match asked.need {
             KeyNeed::Needed => ("needed", None),
-            KeyNeed::Optional | KeyNeed::Unless(_) => ("optional", None),
+            KeyNeed::Optional | KeyNeed::Unless(_) | KeyNeed::Choice(_) => ("optional", None),
             KeyNeed::Usually(value) => ("optional", Some(value.into())),
             KeyNeed::ByConsent => ("by_consent", None),
             KeyNeed::ForConsent => ("for_consent", None),
         };
         let credential = ChannelSettings::is_credential(asked.key);
+        let choices = if let KeyNeed::Choice(all) = asked.need { all } else { &[] };
+        let choices = choices.iter().map(|of| model::connect::KindChoice {
+            value: of.value.into(),
+            word: of.word.into(),
+            text: of.text.into(),
+        });
         KindKey {
+            choices: choices.collect(),
             key: asked.key.into(),
             label: asked.label.into(),
             need: need.into(),

@@ -99,6 +99,15 @@ fn ask_key(key: &KindKey, note: &str, request: &mut ConnectRequest) -> Result<()
     }
 }
 
+fn ask_choice(key: &KindKey, request: &mut ConnectRequest) -> Result<(), CommandError> {
+    key.choices.iter().for_each(|of| say_error(&line(&format!("{}: {}", of.word, of.text))));
+    let words: Vec<&str> = key.choices.iter().map(|of| of.word.as_str()).collect();
+    let word = choice(&key.label, &words, words.first().copied())?;
+    let chosen = key.choices.iter().skip(1).find(|of| of.word == word);
+    request.settings.extend(chosen.map(|of| (key.key.clone(), of.value.clone())));
+    Ok(())
+}
+
 /// Asks which locations a new shop sells from, if the ledger lists several.
 async fn ask_locations(
     args: &ConnectArgs,
@@ -174,7 +183,7 @@ pub(super) async fn complete(
     let mut consents = args.consent;
     for key in guide.keys.iter().filter(|_| asks && !is_complete) {
         match key.need.as_str() {
-            _ if has(request, &key.key) => {}
+            _ if has(request, &key.key) || !key.choices.is_empty() => {}
             "for_consent" => ask_key(key, " (Enter if you have a refresh token)", request)?,
             "by_consent"
                 if consents
@@ -195,6 +204,11 @@ pub(super) async fn complete(
                 ask_key(key, need.as_deref().unwrap_or(" (optional)"), request)?;
             }
             _ => ask_key(key, "", request)?,
+        }
+    }
+    for key in guide.keys.iter().filter(|key| asks && known.is_none() && !key.choices.is_empty()) {
+        if !has(request, &key.key) {
+            ask_choice(key, request)?;
         }
     }
     if consents { consent(args, &guide, request).await } else { Ok(()) }

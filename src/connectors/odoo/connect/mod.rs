@@ -12,7 +12,7 @@ use super::version::Version;
 use super::{Odoo, OdooSettings};
 use crate::api::{ApiError, quoted};
 use crate::connect::pasted::{base_url, is_loopback};
-use crate::connect::{AskedKey, Examination, Examined, KeyNeed, KindGuide};
+use crate::connect::{AskedKey, Examination, Examined, KeyChoice, KeyNeed, KindGuide};
 use crate::odoo::KIND;
 use crate::places::ListedPlace;
 use crate::settings::{CallLimits, ChannelConfig};
@@ -36,6 +36,24 @@ pub(crate) const GUIDE: KindGuide = KindGuide {
             label: "Database, if the server has several",
             need: KeyNeed::Optional,
         },
+        AskedKey {
+            key: "odoo.deliveries",
+            label: "How does Odoo get the orders of your shops?",
+            need: KeyNeed::Choice(&[
+                KeyChoice {
+                    value: "false",
+                    word: "connector",
+                    text: "A connector copies them, with addresses and prices, or Odoo does not get them. stockraft \
+                           writes nothing to Odoo. Switch the connector's stock export off.",
+                },
+                KeyChoice {
+                    value: "true",
+                    word: "deliveries",
+                    text: "stockraft makes a delivery order of each, which keeps Odoo's stock right. It has no customer or \
+                           address, and validating it does not fulfil the shop's order.",
+                },
+            ]),
+        },
     ],
     // Odoo has no limit, and its users wait for the same workers.
     rate: CallLimits { per_second: 5.0, burst: 40, per_day: 0 },
@@ -53,9 +71,12 @@ pub(crate) async fn examine(asked: Examined<'_>) -> Examination {
         "api.base_url",
         base_url(asked.settings.get("api.base_url").unwrap_or_default(), &PAGES),
     );
-    // The address is checked before the first call, and a channel is valid only with a location.
+    // The address is checked before the first call, and a channel is valid only with locations, which are found later.
     let mut settings = asked.settings.clone();
     settings.set(format!("{LOCATIONS}0"), "unknown");
+    if settings.get("odoo.customers").is_none() {
+        settings.set("odoo.customers", "0");
+    }
     let channel = exam.channel(asked.name, KIND, &settings);
     let api = channel.as_ref().and_then(|channel| OdooSettings::of(channel.api.as_ref()?));
     let (Some(channel), Some(api)) = (channel, api) else { return exam };

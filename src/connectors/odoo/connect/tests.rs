@@ -46,6 +46,7 @@ async fn the_database_and_its_locations_are_found() {
         let found = ["api.location_id", "odoo.locations.5"].map(|key| given.found.get(key));
         assert_eq!((found, &*given.other_places[0].id), ([Some("30"), None], "5"));
         assert_eq!(given.account, exam.account);
+        check(&trial.examine(&[("odoo.deliveries", "true")]).await, Verdict::Fault, &[]);
         check(&trial.examine(&[("odoo.customers", "5")]).await, Verdict::Fault, &["not customer"]);
         check(
             &trial.examine(&[("api.token", "an-ended-key")]).await,

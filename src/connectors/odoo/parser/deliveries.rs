@@ -10,10 +10,11 @@ use channels::poll::PolledRecord;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use state::erp::{ErpOrigin, OrderDelivery};
+use state::links::names::composed;
 use state::order::{OrderTraits, OriginalNumber};
 
-use super::order::{OrderImage, all, is_to_leave, order_move};
-use super::{MoveSettings, Picked, id, many2one, picked, required, text, whole};
+use super::order::{OrderImage, all, is_elsewhere, is_to_leave, order_move};
+use super::{MoveSettings, Picked, id, many2one, moved_units, picked, required, text, whole};
 
 /// The lists that describe some deliveries.
 #[derive(Clone, Debug, Default)]
@@ -61,12 +62,24 @@ pub struct DeliveryMove {
     pub transfer: u64,
     /// The id of its product.
     pub product: u64,
-    /// The ledger's location.
-    pub location: String,
+    /// The id of the `stock.location` that the units leave.
+    pub source: u64,
+    /// The ledger's location of that; `None` for a warehouse that the ledger lacks.
+    pub location: Option<String>,
     /// The units that have left, or else the demand.
     pub units: i64,
     /// True if they have left.
     pub is_done: bool,
+    /// True if Odoo has reserved all its units.
+    pub is_reserved: bool,
+}
+
+impl DeliveryMove {
+    /// Returns true if its units leave this location of the ledger.
+    #[must_use]
+    pub fn leaves(&self, location: &str) -> bool {
+        self.location.as_deref().is_some_and(|own| composed(own) == composed(location))
+    }
 }
 
 /// A delivery as Odoo has it.
@@ -134,7 +147,9 @@ fn record(
         let (channel, order) = required(OrderDelivery::order_of(name), "the order in its name")?;
         let mut image = OrderImage::new(settings, picked);
         image.add(moves, |product| product.to_string())?;
-        (image.erp.order.origin, image.erp.order.has_shipped) = (ErpOrigin::Delivery, is_short);
+        let has_left = |one| is_elsewhere(one, settings) && text(one, "state") == Some("done");
+        image.erp.order.origin = ErpOrigin::Delivery;
+        image.erp.order.has_shipped = is_short || moves.iter().any(has_left);
         let originals = vec![OriginalNumber { number: order.into(), source: channel.into() }];
         image.finish(
             json::name("origin", name)?,
@@ -147,18 +162,24 @@ fn record(
 }
 
 fn shipment(one: &Value, settings: &MoveSettings, picked: &Picked) -> Option<DeliveryMove> {
-    let done = order_move(one, settings, picked).filter(|moved| !moved.is_return);
-    let is_done = done.is_some();
-    let (location, units) = match done {
-        Some(moved) => (moved.location, moved.quantity),
-        None => (is_to_leave(one, settings).ok()??.clone(), whole(one, "product_qty").ok()?),
+    let state = text(one, "state")?;
+    let is_done = state == "done";
+    let location = if is_elsewhere(one, settings) {
+        None
+    } else if is_done {
+        Some(order_move(one, settings, picked).filter(|moved| !moved.is_return)?.location)
+    } else {
+        Some(is_to_leave(one, settings).ok()??.clone())
     };
+    let units = if is_done { moved_units(one, picked) } else { whole(one, "product_qty") };
     Some(DeliveryMove {
         id: id(one).ok()?,
         transfer: many2one(one, "picking_id").ok()??,
         product: many2one(one, "product_id").ok()??,
+        source: many2one(one, "location_id").ok()??,
         location,
-        units,
+        units: units.ok()?,
         is_done,
+        is_reserved: state == "assigned",
     })
 }

@@ -65,6 +65,14 @@ pub(super) fn is_to_leave<'a>(
     Ok(from.filter(|_| leaves))
 }
 
+/// Returns true if a move takes units to a customer from outside the ledger's locations, or has done so.
+pub(super) fn is_elsewhere(one: &Value, settings: &MoveSettings) -> bool {
+    let end = |field| many2one(one, field).ok().flatten();
+    text(one, "state") != Some("cancel")
+        && end("location_id").is_some_and(|from| settings.location(from).is_none())
+        && end("location_dest_id").is_some_and(|to| settings.customers.contains(&to))
+}
+
 /// The shipment or return that a move is, without its line. A move that cannot be counted is none.
 pub(super) fn order_move(
     one: &Value,
@@ -115,6 +123,7 @@ impl<'a> OrderImage<'a> {
             let product = required(many2one(one, "product_id")?, "product_id")?;
             by_product.entry(product).or_default().push(one);
             self.steps += 1 + u64::from(has_ended(one));
+            self.erp.order.ships_elsewhere |= is_elsewhere(one, self.settings);
         }
         self.changed = self.changed.max(newest_ms(moves).unwrap_or(0));
         for (product, moves) in by_product {
@@ -144,8 +153,9 @@ impl<'a> OrderImage<'a> {
         }
         let quantity = json::quantity(units.values().copied().fold(0, i64::saturating_add))?;
         let sku = moves.first().map(|one| code(one)).transpose()?.flatten();
-        let main = units.into_iter().max_by_key(|(_, units)| *units);
-        let located = main.map(|(location, _)| LineLocation { line: id.into(), location });
+        let main = units.iter().max_by_key(|(_, units)| **units).map(|(at, _)| at.clone());
+        let units = if units.len() > 1 { units.into_iter().collect() } else { Vec::new() };
+        let located = main.map(|location| LineLocation { line: id.into(), location, units });
         self.erp.locations.extend(located);
         self.erp.moves.extend(done);
         let listing = Some(product.to_string());

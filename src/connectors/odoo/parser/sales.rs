@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use channels::Understood;
 use channels::json::shortened;
-use channels::originals::Originals;
+use channels::originals::{Originals, order_name};
 use channels::poll::PolledRecord;
 use serde_json::{Value, json};
 use state::erp::ErpOrigin;
@@ -90,9 +90,13 @@ fn origin(order: &Value, settings: &MoveSettings) -> ErpOrigin {
     }
 }
 
-/// The numbers that an order may have on another channel. Its own name is one only if it is written like Shopify's.
+/// The numbers that an order may have on another channel. Its own name is none if Odoo's usual sequence gave it: `S00023`.
 fn originals(order: &Value, settings: &MoveSettings) -> Vec<OriginalNumber> {
-    let name = text(order, "name").is_some_and(|name| name.contains('#')).then_some("name");
+    let is_given = |name: &str| {
+        let number = name.strip_prefix("SO").or_else(|| name.strip_prefix('S'));
+        !number.is_some_and(|number| number.bytes().all(|byte| byte.is_ascii_digit()))
+    };
+    let name = text(order, "name").is_some_and(is_given).then_some("name");
     let mut found = Originals::default();
     for field in settings.mirrored.keys().map(String::as_str).chain(REFERENCES).chain(name) {
         found.add_reference(field, &shown(order, field).unwrap_or_default());
@@ -183,7 +187,8 @@ impl SaleRecords<'_> {
         }
         let placed = when(order, "date_order")?.unwrap_or(0);
         let changed = required(when(order, "write_date")?, "write_date")?;
-        let traits = OrderTraits { placed, originals, ..OrderTraits::default() };
-        image.finish(id(order)?.to_string(), changed, traits)
+        let id = id(order)?.to_string();
+        let name = order.get("name").and_then(|name| order_name(name, &id));
+        image.finish(id, changed, OrderTraits { placed, originals, name, ..OrderTraits::default() })
     }
 }

@@ -208,6 +208,7 @@ enum Switch {
     Pause,
     Resume,
     Reconcile,
+    Resync,
     Add,
 }
 
@@ -228,6 +229,7 @@ async fn switch(visit: &Visit) -> Outcome {
         }
         Switch::Resume => ("resume", "Updated again", Some("pause")),
         Switch::Reconcile => ("reconcile", "All quantities are being checked", None),
+        Switch::Resync => ("resync", "Orders and stock are being read again", None),
         Switch::Add => ("add", "Added", None),
     };
     if shops.is_empty() {

@@ -44,6 +44,7 @@ impl OdooRecord {
         let mut fields = BTreeMap::from(fields);
         fields.insert("id", json!(id));
         fields.insert("write_date", json!(time(at)));
+        fields.entry("create_date").or_insert_with(|| json!(time(0)));
         let hidden = BTreeMap::from([("write_date", json!(exact(at)))]);
         Self { id, fields, hidden }
     }
@@ -150,6 +151,7 @@ pub(super) fn sale_order(order: &ShopOrder) -> OdooRecord {
         ("client_order_ref", json!(false)),
         ("origin", json!(false)),
         ("date_order", json!(time(order.created_ms))),
+        ("create_date", json!(time(order.created_ms))),
         ("order_line", json!(lines)),
     ];
     let mut record = OdooRecord::new(order.id, order.modified_ms, fields);
@@ -175,6 +177,8 @@ fn sale_line(book: &OrderBook, order: &ShopOrder, line: &ShopOrderLine) -> OdooR
 /// The stock move that delivers a line of an order. It has the same id as the line, because models have separate ids.
 pub(super) fn delivery(book: &OrderBook, order: &ShopOrder, line: &ShopOrderLine) -> OdooRecord {
     let state = match order.status {
+        // Odoo never reopens a move, also if its order gets another line.
+        ShopOrderStatus::Open if line.fulfilled >= line.wanted().max(1) => "done",
         ShopOrderStatus::Open => "assigned",
         ShopOrderStatus::Shipped => "done",
         ShopOrderStatus::Cancelled => "cancel",

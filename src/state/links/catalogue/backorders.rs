@@ -11,7 +11,7 @@ use core::cmp::Reverse;
 use super::{CatalogueEntry, EntrySet};
 use crate::links::names::Listed;
 use crate::machine::State;
-use crate::order::{OrderLine, OrderSet};
+use crate::order::{Order, OrderLine, OrderSet};
 use crate::{Data, Id, Millis, Reply};
 
 /// The units of an order line that are committed at one location.
@@ -94,9 +94,14 @@ impl State {
             .filter(move |(_, entry)| self.data.backorder_intent(channel, entry) == intent)
     }
 
-    /// Returns true if a line of an order that was placed at this time may wait for its goods.
+    /// Returns true if a line of an order that was placed at this time may wait for its goods. An ERP's own sales may:
+    /// it plans their purchase or manufacture.
     #[must_use]
     pub fn may_backorder(&self, channel: &str, line: &OrderLine, placed: Millis) -> bool {
+        if self.data.shows_on_hand(channel) {
+            let intended = self.data.catalogues.of(channel).backorders_intended;
+            return line.part.is_none() && intended != Some(false);
+        }
         let by_text = || {
             let text = line.own_sku.as_ref().or(line.sku.as_ref())?;
             Some(self.entries_in(EntrySet::Text(channel, text), None).next()?.0.1.as_str())
@@ -114,7 +119,11 @@ impl State {
     pub fn oversold(&self, sku: &str) -> BTreeMap<Id, i64> {
         let stock = self.data.stock.get(sku);
         let mut short = stock.map(|stock| self.data.shortfalls(sku, stock)).unwrap_or_default();
-        if short.is_empty() || self.entries_in(EntrySet::EverSellingAtZero, None).next().is_none() {
+        let may_have_backorders = || {
+            self.entries_in(EntrySet::EverSellingAtZero, None).next().is_some()
+                || self.data.channels.values().any(|known| known.definition.shows_on_hand())
+        };
+        if short.is_empty() || !may_have_backorders() {
             return short;
         }
         let mut open = self.open_units(sku);
@@ -132,16 +141,20 @@ impl State {
     }
 
     fn open_units(&self, sku: &str) -> Vec<OpenUnits> {
-        let ranks = self.order_index.ranks(OrderSet::OpenOf(sku), None);
+        let orders = self.orders_in(OrderSet::OpenOf(sku));
+        let orders: Vec<_> = orders.filter_map(|(at, _)| Some((at, self.order(at)?))).collect();
+        // An ERP that lacks a shop's order may have sold the same units unawares.
+        let is_in_erp = |order: &Order| order.erp.is_some() || !order.same_sale.is_empty();
+        let erp_knows_all = orders.iter().all(|(_, order)| is_in_erp(order));
         let mut open = Vec::new();
-        for (place, _) in ranks.filter_map(|rank| self.data.orders.entries().at_rank(rank)) {
-            let Some(order) = self.order(place) else { continue };
+        for (place, order) in orders {
             let placed = order.placed_at();
             for (id, line) in &order.lines {
                 let as_part = line.parts.iter().find(|(part, _)| part == sku).map(|of| of.1);
                 let as_whole = (line.sku.as_deref() == Some(sku)).then_some(1);
                 let Some(each) = as_part.or(as_whole) else { continue };
-                let may_wait = self.may_backorder(&place.0, line, placed);
+                let may_wait = self.may_backorder(&place.0, line, placed)
+                    && (erp_knows_all || order.erp.is_none());
                 for (location, units) in line.committed_at(order.places.get(id)) {
                     let units = units.saturating_mul(each).max(0);
                     open.push(OpenUnits { placed, location: location.into(), units, may_wait });

@@ -230,7 +230,12 @@ impl State {
         if entry.parent().is_none() && first.is_none_or(|first| first == id) {
             self.describe_by_channel(work, channel, &sku, &entry.item.description);
         }
-        if entry.item.tracking == Some(Tracking::Untracked) && !self.data.takes_no_stock(&sku) {
+        // An ERP keeps the stock of a kit's components.
+        let is_erp_kit = self.uses(Feature::ErpOrders)
+            && self.data.shows_on_hand(channel)
+            && self.data.kits.components(&sku).is_some();
+        let needs_stock = !is_erp_kit && !self.data.takes_no_stock(&sku);
+        if entry.item.tracking == Some(Tracking::Untracked) && needs_stock {
             Err(Hindrance::Untracked)
         } else if is_set || inherits || entry.parent().is_some() {
             Ok(())

@@ -93,11 +93,10 @@ impl Data {
                 | Fact::Erp(ErpFact::Copy { traits, .. }) => {
                     let Some(erp) = &mut traits.erp else { continue };
                     let moves = erp.moves.iter_mut().map(|of| &mut of.location);
-                    erp.locations
-                        .iter_mut()
-                        .map(|of| &mut of.location)
-                        .chain(moves)
-                        .for_each(&mut respell);
+                    let lines = erp.locations.iter_mut().flat_map(|of| {
+                        of.units.iter_mut().map(|(at, _)| at).chain([&mut of.location])
+                    });
+                    lines.chain(moves).for_each(&mut respell);
                 }
                 _ => {}
             }

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use state::command::Fact;
 use state::erp::{
-    DeliveryLine, DeliveryReport, ErpFact, ErpImage, ErpOrder, ErpOrigin, FreeStock, LineLocation,
-    OnHand, OpenMove, OrderMove,
+    DatabaseEvent, DatabaseStage, DeliveryLine, DeliveryReport, ErpFact, ErpImage, ErpOrder,
+    ErpOrigin, FreeStock, LineLocation, OnHand, OpenMove, OrderMove,
 };
 use state::order::{LineImage, OrderTraits, OriginalNumber};
 use state::{Data, Millis};
@@ -58,8 +58,10 @@ pub fn unreported(sku: &str) -> Fact {
 }
 
 /// An order of an ERP. `L1=MUG*3` is a line with the units that the warehouse has for it, `out:M1=L1*2@outlet` a shipment,
-/// `back:M2=L1*1` a return, and `at:L1=outlet` the location of a line. `of=1001` names an original, `from=shop` its
+/// `back:M2=L1*1` a return, and `at:L1=outlet` or `at:L1=main*2+outlet*1` the locations of a line.
+/// `of=1001` names an original, `from=shop` its
 /// channel, and `ordered:MUG*2` the goods as they were ordered. `marked`, `returns` and `delivery` say who made it.
+/// `unfinished` is a delivery whose rest is not given up, and `elsewhere` one that a warehouse outside the ledger has shipped.
 pub fn sale(order: &str, version: Millis, words: &[&str]) -> Fact {
     let all = |kind: &'static str| words.iter().filter_map(move |word| word.strip_prefix(kind));
     let one_move = |word: &str, is_return| {
@@ -72,8 +74,12 @@ pub fn sale(order: &str, version: Millis, words: &[&str]) -> Fact {
         .chain(all("back:").map(|word| one_move(word, true)))
         .collect();
     let locations = all("at:").filter_map(|word| word.split_once('='));
-    let locations =
-        locations.map(|(line, at)| LineLocation { line: line.into(), location: at.into() });
+    let located = |(line, at): (&str, &str)| {
+        let parts = at.split('+').filter_map(|part| part.split_once('*'));
+        let units = parts.map(|(at, units)| (at.into(), units.parse().unwrap())).collect();
+        LineLocation { line: line.into(), location: at.split('*').next().unwrap().into(), units }
+    };
+    let locations = locations.map(located);
     let origins = [
         ("marked", ErpOrigin::Marked),
         ("returns", ErpOrigin::MarkedWithReturns),
@@ -81,9 +87,11 @@ pub fn sale(order: &str, version: Millis, words: &[&str]) -> Fact {
     ];
     let origin =
         origins.into_iter().find(|(word, _)| words.contains(word)).map(|(_, origin)| origin);
+    let is_elsewhere = words.contains(&"elsewhere");
     let kept = ErpOrder {
         origin: origin.unwrap_or_default(),
-        has_shipped: !moves.is_empty(),
+        has_shipped: !moves.is_empty() && !words.contains(&"unfinished") || is_elsewhere,
+        ships_elsewhere: is_elsewhere,
         ordered: all("ordered:").map(|word| image_line(&format!("={word}"))).collect(),
     };
     let source = option(words, "from").unwrap_or_default();
@@ -130,4 +138,27 @@ pub fn deliveries(data: &Data) -> String {
         told += if delivery.due.is_empty() { " cancel\n" } else { "\n" };
     }
     if told.is_empty() { "none is due\n".into() } else { told }
+}
+
+/// An event of a resync: `restored`, `forget ORDER`, `redeliver NAME`, or the end of the stage `orders` or `deliveries`.
+pub fn database(data: &Data, erp: &str, words: &[&str]) -> Fact {
+    let event = match *words {
+        ["restored"] => DatabaseEvent::Restored,
+        ["forget", order] => DatabaseEvent::Forget(order.into()),
+        ["redeliver", name] => DatabaseEvent::Redeliver(name.into()),
+        ["orders"] => DatabaseEvent::Finished(DatabaseStage::Orders),
+        ["deliveries"] => DatabaseEvent::Finished(DatabaseStage::Deliveries),
+        _ => panic!("{words:?}"),
+    };
+    Fact::Erp(ErpFact::Database { resynced: data.channels[erp].erp.database.resynced, event })
+}
+
+/// The orders with a shipment or a cancellation on one side only.
+pub fn one_sided(data: &Data) -> String {
+    let all = data.orders.entries().iter().filter_map(|((channel, id), order)| {
+        let found = order.get().one_sided()?;
+        Some(format!("{channel} {id}: {:?} {}\n", found.event, found.units))
+    });
+    let all: std::collections::BTreeSet<String> = all.collect();
+    if all.is_empty() { "none\n".into() } else { all.into_iter().collect() }
 }

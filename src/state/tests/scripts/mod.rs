@@ -28,7 +28,8 @@
 //!   L1=MUG*2` is an order that names the number of another;
 //! * of an ERP, in a delivery: `sale` (see `common/erp.rs`), `on-hand v1s MUG*20` for a poll that began then, and
 //!   `delivers`. `opening CHANNEL` and `overrule CHANNEL` decide on all its stock; `delivered ERP CHANNEL ORDER [as=SKU]`
-//!   reports a delivery as done, and `deliveries` lists those that are due;
+//!   reports a delivery as done, and `deliveries` lists those that are due. `one-sided` lists orders; `resync ERP` and `database ERP EVENT`
+//!   follow a restore;
 //! * of a catalogue: `linking`, `unlink`, `backorders`, `oversold`, `catalogue`, and facts (see `common/catalogue.rs`). `L1=MUG?11*2` is a line that
 //!   names a SKU and a listing;
 //! * `reserve`, `sell`, `release`, `extend`; `escrow`, `grant`, `destroyed`, and `at HOLDER` with its report;
@@ -82,7 +83,8 @@ scripts! {
         kits_of_release_0_3 pre_orders_by_policy raises shares two_channels_sell_the_last_unit;
     channels: closed_channels going_live listings_taken_out owners paused places removed_channels;
     deliveries: dead_letters deliveries movements_told origins reloads;
-    erp: a_copy_in_an_erp a_sum_in_an_erp an_erp_is_compared an_erp_of_release_0_2;
+    erp: a_copy_in_an_erp a_delivery_from_two_warehouses a_one_sided_order a_restored_erp a_sum_in_an_erp
+        an_erp_is_compared an_erp_of_release_0_2;
     links: a_renamed_variation links_follow_the_shop links_in_doubt links_make_themselves links_of_a_person
         listings_that_sell_at_zero mapping orders_move_with_a_mapping several_listings;
     orders: a_copy_of_an_order an_order_older_than_its_stock an_order_that_is_not_paid_yet
@@ -262,6 +264,10 @@ impl Player {
                 let data = self.node.state.data();
                 self.report(erp, common::erp::delivered(data, channel, order, option(rest, "as")))
             }
+            ["database", erp, ref event @ ..] => {
+                self.report(erp, common::erp::database(self.node.state.data(), erp, event))
+            }
+            ["resync", channel] => Command::Resync { channel: channel.into() },
             ["restore", ref polled @ ..] => self.restore(polled),
             ["version", version] => self.switch(version.parse().unwrap()),
             ["close", channel, ref end @ ..] if end.len() < 2 => {
@@ -542,6 +548,7 @@ impl Player {
             ["find", ref words @ ..] => Some(common::skus::found(self.node.state.data(), words)),
             ["drifts"] => Some(drifts(self.node.state.data())),
             ["deliveries"] => Some(common::erp::deliveries(self.node.state.data())),
+            ["one-sided"] => Some(common::erp::one_sided(self.node.state.data())),
             ["exported"] => Some(common::live::exported(self.node.state.data())),
             ["wakes"] => Some(format!(
                 "in {:?} s\n",

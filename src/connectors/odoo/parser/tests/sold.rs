@@ -265,3 +265,15 @@ fn an_image_is_as_new_as_its_deliveries() {
     assert!(THREE < confirmed && confirmed < cancelled && cancelled < THREE + 1_000);
     assert!(version("assigned", "2026-11-20 16:00:00") > THREE + HOUR);
 }
+
+// A copy whose name alone has the number would count twice. Odoo's own numbers would match a shop's by chance.
+#[test]
+fn the_name_of_a_sale_may_be_its_originals_number() {
+    let traits = |name: &str| {
+        let fields = json!({ "name": name, "client_order_ref": false, "origin": false });
+        image(&fields, &[], &settings()).traits
+    };
+    assert_eq!(traits("WC4555001").originals[0].number, "4555001");
+    let own = traits("S10023");
+    assert_eq!((own.originals.len(), own.name.as_deref()), (0, Some("S10023")));
+}

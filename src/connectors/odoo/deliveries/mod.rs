@@ -3,8 +3,12 @@
 //! Each run reads the delivery first and then sets quantities, so it can be repeated after any step. The first transfer
 //! has the delivery's name, which Odoo's database lets no second transfer have. So two nodes that create it at once, or a
 //! call whose answer was lost, make only one.
+//!
+//! The warehouse may give a transfer to another warehouse. So the units of a product count wherever they leave, and the
+//! planned locations only say where to add or remove units.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter::{once, repeat};
 
 use hyper::StatusCode;
 use serde::Deserialize;
@@ -58,35 +62,117 @@ impl From<ApiError> for Stop {
     }
 }
 
-/// The goods of a delivery that leave one location.
+/// The goods of a delivery that are one product.
 struct Goods {
-    due: DeliveryLine,
+    /// The due units of each planned location, and its warehouse.
+    lines: Vec<(DeliveryLine, Warehouse)>,
     product: Product,
-    warehouse: Warehouse,
-    /// The demand that its open moves must have; `None` leaves them as the warehouse has them.
+    /// The demand that its open moves must have together; `None` leaves them as the warehouse has them.
     demand: Option<i64>,
     /// True if the order has shipped more since the last run.
     is_shipped: bool,
+    /// True if it could be shipped only with units that are reserved for others.
+    is_blocked: bool,
+}
+
+fn units<'a>(moves: impl Iterator<Item = &'a DeliveryMove>) -> i64 {
+    moves.map(|one| one.units).fold(0, i64::saturating_add)
 }
 
 impl Goods {
-    fn moves<'a>(&self, delivery: &'a Delivery, is_done: bool) -> Vec<&'a DeliveryMove> {
-        let own = (self.product.id, &self.due.location, is_done);
-        delivery
-            .moves
-            .iter()
-            .filter(|one| (one.product, &one.location, one.is_done) == own)
-            .collect()
+    fn moves<'a>(
+        &self,
+        delivery: &'a Delivery,
+        is_done: bool,
+    ) -> impl Iterator<Item = &'a DeliveryMove> + use<'a> {
+        let own = (self.product.id, is_done);
+        delivery.moves.iter().filter(move |one| (one.product, one.is_done) == own)
     }
 
     fn units(&self, delivery: &Delivery, is_done: bool) -> i64 {
-        self.moves(delivery, is_done).iter().map(|one| one.units).fold(0, i64::saturating_add)
+        units(self.moves(delivery, is_done))
+    }
+
+    fn units_at(&self, delivery: &Delivery, line: &DeliveryLine, is_done: bool) -> i64 {
+        units(self.moves(delivery, is_done).filter(|one| one.leaves(&line.location)))
+    }
+
+    fn due(&self, units: fn(&DeliveryLine) -> i64) -> i64 {
+        self.lines.iter().map(|(line, _)| units(line)).fold(0, i64::saturating_add)
     }
 
     /// The units that the order has shipped and that are still open in Odoo.
     fn to_ship(&self, delivery: &Delivery) -> i64 {
-        let lacking = self.due.shipped.saturating_sub(self.units(delivery, true));
+        let lacking = self.due(|line| line.shipped).saturating_sub(self.units(delivery, true));
         if self.is_shipped { lacking.min(self.units(delivery, false)).max(0) } else { 0 }
+    }
+
+    /// Divides a demand. Moves that the warehouse gave to another location keep their units first: `demands` gets those
+    /// that shrink. Returns the part of each planned location.
+    fn divide(
+        &self,
+        delivery: &Delivery,
+        mut rest: i64,
+        demands: &mut BTreeMap<u64, i64>,
+    ) -> Vec<(&DeliveryLine, Warehouse, i64)> {
+        let mut take = |most: i64| {
+            let units = most.clamp(0, rest.max(0));
+            rest -= units;
+            units
+        };
+        for one in self.moves(delivery, false) {
+            if !self.lines.iter().any(|(line, _)| one.leaves(&line.location)) {
+                let kept = take(one.units);
+                demands.extend((kept != one.units).then_some((one.id, kept)));
+            }
+        }
+        let mut lines: Vec<_> = self.lines.iter().collect();
+        lines.sort_by_key(|(line, _)| self.units_at(delivery, line, false) == 0);
+        let mut parts = Vec::new();
+        for (line, warehouse) in lines {
+            parts.push((line, *warehouse, take(line.wanted - self.units_at(delivery, line, true))));
+        }
+        if let Some((.., first)) = parts.first_mut() {
+            *first += take(i64::MAX);
+        }
+        parts
+    }
+
+    /// The units to validate, by move. The locations that the order has shipped from go first. `limits` has the most units
+    /// of some moves.
+    fn shipments(&self, delivery: &Delivery, limits: &BTreeMap<u64, i64>) -> BTreeMap<u64, i64> {
+        let (mut rest, mut shipped) = (self.to_ship(delivery), BTreeMap::new());
+        let planned = self.lines.iter().map(|(line, _)| {
+            (Some(&line.location), line.shipped - self.units_at(delivery, line, true))
+        });
+        for (location, mut here) in planned.chain([(None, i64::MAX)]) {
+            let open = self.moves(delivery, false);
+            for one in open.filter(|one| location.is_none_or(|at| one.leaves(at))) {
+                let most = limits.get(&one.id).map_or(one.units, |most| one.units.min(*most));
+                let taken: &mut i64 = shipped.entry(one.id).or_default();
+                let more = (most - *taken).min(here).min(rest).max(0);
+                (*taken, here, rest) = (*taken + more, here - more, rest - more);
+            }
+        }
+        shipped.retain(|_, units| *units > 0);
+        shipped
+    }
+
+    /// Why so many shipped units are still open in Odoo.
+    fn wait(&self, lacking: i64) -> String {
+        let sku = self.lines.first().map_or("", |(line, _)| &line.sku);
+        if self.is_blocked {
+            return format!(
+                "{lacking} of {sku:?} could leave only with units that Odoo has reserved for others: receive or \
+                 count the goods, or unreserve the other transfer"
+            );
+        }
+        let why = if self.product.tracking == "none" {
+            "Odoo asks a person before it ships"
+        } else {
+            "a person must choose the lot or serial number of"
+        };
+        format!("{why} {lacking} of {sku:?}: validate the delivery")
     }
 }
 
@@ -155,9 +241,11 @@ impl OdooErp {
         let product = |sku: &String| {
             let is_meant = |product: &&Product| match plan.products.get(sku) {
                 Some(id) => product.id == *id,
-                None => product.active && product.default_code == *sku.as_str(),
+                None => product.default_code == *sku.as_str(),
             };
-            Some((sku.clone(), found.iter().filter(is_meant).min_by_key(|one| one.id)?.clone()))
+            // An order may come in after its product was archived.
+            let product = found.iter().filter(is_meant).min_by_key(|one| (!one.active, one.id))?;
+            Some((sku.clone(), product.clone()))
         };
         Ok(codes.into_iter().filter_map(product).collect())
     }
@@ -193,6 +281,26 @@ impl OdooErp {
         Ok(warehouse)
     }
 
+    /// The units that are reserved for a move, if another transfer or a manufacturing order has reserved such goods at
+    /// its location too. Odoo would take any further unit out of those reservations.
+    async fn limit(&self, one: &DeliveryMove, of: &Delivery) -> Result<Option<i64>, ApiError> {
+        let field = self.odoo.session().await?.version.line_reserved_units();
+        let domain = json!([
+            ["product_id", "=", one.product],
+            ["location_id", "child_of", one.source],
+            ["state", "in", ["assigned", "partially_available", "confirmed", "waiting"]],
+            [field, ">", 0],
+        ]);
+        let lines: Vec<Value> = self.list("stock.move.line", domain, &["move_id", field]).await?;
+        let holder = |line: &Value| id(line.get("move_id")?);
+        if lines.iter().all(|line| of.moves.iter().any(|own| holder(line) == Some(own.id))) {
+            return Ok(None);
+        }
+        let own = lines.iter().filter(|line| holder(line) == Some(one.id));
+        let reserved: f64 = own.filter_map(|line| line.get(field)?.as_f64()).sum();
+        Ok(Some(format!("{:.0}", reserved.floor()).parse().unwrap_or(0)))
+    }
+
     /// Calls a method of transfers.
     async fn change(&self, method: &str, arguments: &Value) -> Result<(), Stop> {
         let session = self.odoo.session().await?;
@@ -217,29 +325,25 @@ impl Run<'_> {
     async fn carry_out(&mut self) -> Result<(), Stop> {
         let (mut goods, elsewhere) = self.goods().await?;
         self.set_demand(&goods).await?;
-        // A type of operation may drop the rest of a transfer instead of making a backorder.
-        for one in &mut goods {
-            let shipped =
-                if one.product.tracking == "none" { one.to_ship(&self.delivery) } else { 0 };
-            let open = one.demand.unwrap_or_else(|| one.units(&self.delivery, false));
-            one.demand = Some(open - shipped);
-        }
-        if self.ship(&goods).await? {
+        let all = |one: &Goods| one.units(&self.delivery, false) + one.units(&self.delivery, true);
+        let before: Vec<i64> = goods.iter().map(all).collect();
+        if self.ship(&mut goods).await? {
+            // A type of operation may drop the rest of a transfer instead of making a backorder.
+            for (one, all) in goods.iter_mut().zip(before) {
+                let rest = all - one.units(&self.delivery, true);
+                one.demand = (rest > one.units(&self.delivery, false)).then_some(rest);
+            }
             self.set_demand(&goods).await?;
         }
         let mut sent = elsewhere;
         for one in goods {
-            let lacking = one.to_ship(&self.delivery);
-            if lacking > 0 {
-                let why = if one.product.tracking == "none" {
-                    "Odoo asks a person before it ships"
-                } else {
-                    "a person must choose the lot or serial number of"
-                };
-                self.waits
-                    .push(format!("{why} {lacking} of {:?}: validate the delivery", one.due.sku));
+            let mut lacking = one.to_ship(&self.delivery);
+            self.waits.extend((lacking > 0).then(|| one.wait(lacking)));
+            for (line, _) in one.lines {
+                let unsent = lacking.min(line.shipped);
+                lacking -= unsent;
+                sent.push(DeliveryLine { shipped: line.shipped - unsent, ..line });
             }
-            sent.push(DeliveryLine { shipped: one.due.shipped - lacking, ..one.due });
         }
         sent.retain(|line| line.wanted > 0);
         sent.sort_by(|one, other| (&one.sku, &one.location).cmp(&(&other.sku, &other.location)));
@@ -258,7 +362,7 @@ impl Run<'_> {
         let (lines, mut others): (Vec<_>, Vec<_>) =
             plan.due.iter().cloned().chain(gone).partition(is_in_odoo);
         let products = erp.products(plan, &lines).await?;
-        let mut goods = Vec::new();
+        let mut goods: BTreeMap<String, Goods> = BTreeMap::new();
         for due in lines {
             let sku = &due.sku;
             let product = match products.get(sku) {
@@ -278,39 +382,40 @@ impl Run<'_> {
                 others.push(due);
                 continue;
             };
-            let (wanted, shipped) =
-                due.among(&self.sent).map_or((0, 0), |of| (of.wanted, of.shipped));
-            let is_shipped = due.shipped > shipped;
             let warehouse = erp.warehouse(&due.location).await?;
-            let mut one = Goods { due, product, warehouse, demand: None, is_shipped };
-            let (done, open) = (one.units(delivery, true), one.units(delivery, false));
-            // Somebody has cancelled or deleted units. If the order ships them nevertheless, the books need that.
-            let is_lost = is_shipped && !delivery.is_short && done + open < one.due.shipped;
-            let is_set = one.due.wanted != wanted || is_lost;
-            one.demand = is_set.then(|| (one.due.wanted - done).max(0));
-            goods.push(one);
+            let (lines, demand) = (Vec::new(), None);
+            let new = Goods { lines, product, demand, is_shipped: false, is_blocked: false };
+            goods.entry(sku.clone()).or_insert(new).lines.push((due, warehouse));
         }
-        Ok((goods, others))
+        for one in goods.values_mut() {
+            let sent = || one.lines.iter().map(|(line, _)| (line, line.among(&self.sent)));
+            let is_edited = sent().any(|(due, sent)| due.wanted != sent.map_or(0, |of| of.wanted));
+            let sent: i64 = sent().filter_map(|(_, sent)| Some(sent?.shipped)).sum();
+            let (wanted, shipped) = (one.due(|line| line.wanted), one.due(|line| line.shipped));
+            let (done, open) = (one.units(delivery, true), one.units(delivery, false));
+            one.is_shipped = shipped > sent;
+            // Somebody has cancelled or deleted units. If the order ships them nevertheless, the books need that.
+            let is_lost = one.is_shipped && !delivery.is_short && done + open < shipped;
+            one.demand = (is_edited || is_lost).then(|| (wanted - done).max(0));
+        }
+        Ok((goods.into_values().collect(), others))
     }
 
     /// Sets the demand of the open moves, and has Odoo reserve their units.
     async fn set_demand(&mut self, goods: &[Goods]) -> Result<(), Stop> {
         let (erp, delivery) = (self.erp, &self.delivery);
         let mut demands: BTreeMap<u64, i64> = BTreeMap::new();
-        let mut added: BTreeMap<u64, Vec<Value>> = BTreeMap::new();
+        let mut added: BTreeMap<u64, (Warehouse, Vec<Value>)> = BTreeMap::new();
         for (one, demand) in goods.iter().filter_map(|one| Some((one, one.demand?))) {
-            let open = one.moves(delivery, false);
-            if open.is_empty() && demand > 0 {
-                added
-                    .entry(one.warehouse.operation)
-                    .or_default()
-                    .push(self.new_move(one, demand).await?);
-            } else if one.units(delivery, false) != demand {
-                demands.extend(
-                    open.iter()
-                        .map(|one| one.id)
-                        .zip([demand].into_iter().chain(std::iter::repeat(0))),
-                );
+            for (line, warehouse, demand) in one.divide(delivery, demand, &mut demands) {
+                let open = one.moves(delivery, false).filter(|of| of.leaves(&line.location));
+                let open: Vec<u64> = open.map(|of| of.id).collect();
+                if open.is_empty() && demand > 0 {
+                    let new = self.new_move(&one.product, &line.sku, warehouse, demand).await?;
+                    added.entry(warehouse.operation).or_insert((warehouse, Vec::new())).1.push(new);
+                } else if one.units_at(delivery, line, false) != demand {
+                    demands.extend(open.into_iter().zip(once(demand).chain(repeat(0))));
+                }
             }
         }
         let mut is_changed = !demands.is_empty() || !added.is_empty();
@@ -320,7 +425,7 @@ impl Run<'_> {
                 Some(json!([1, one.id, { "product_uom_qty": demands.get(&one.id)? }]))
             });
             let mut commands: Vec<Value> = set.collect();
-            let new = added.remove(&transfer.picking_type_id.0).unwrap_or_default();
+            let new = added.remove(&transfer.picking_type_id.0).map(|of| of.1).unwrap_or_default();
             let is_empty =
                 new.is_empty() && own().all(|one| *demands.get(&one.id).unwrap_or(&one.units) == 0);
             commands.extend(new);
@@ -335,18 +440,16 @@ impl Run<'_> {
                     .await?;
             }
         }
-        for (known, (operation, moves)) in (delivery.transfers.len()..).zip(added) {
-            if let Some(first) = goods.iter().find(|one| one.warehouse.operation == operation) {
-                self.create(known, first.warehouse, moves).await?;
-            }
+        for (known, (warehouse, moves)) in (delivery.transfers.len()..).zip(added.into_values()) {
+            self.create(known, warehouse, moves).await?;
         }
         if is_changed {
             self.delivery = erp.delivery(&self.plan.name).await?;
         }
         // An earlier run may have ended between the change and the reservation.
-        is_changed |= goods
-            .iter()
-            .any(|one| one.due.among(&self.sent).is_none_or(|of| of.wanted != one.due.wanted));
+        let mut lines = goods.iter().flat_map(|one| &one.lines);
+        is_changed |=
+            lines.any(|(due, _)| due.among(&self.sent).is_none_or(|of| of.wanted != due.wanted));
         let open = self.delivery.moves.iter().filter(|one| !one.is_done && one.units > 0);
         let open: BTreeSet<u64> = open.map(|one| one.transfer).collect();
         if is_changed && !open.is_empty() {
@@ -358,18 +461,24 @@ impl Run<'_> {
     }
 
     /// The command that adds a move to a transfer.
-    async fn new_move(&self, goods: &Goods, units: i64) -> Result<Value, ApiError> {
-        let Warehouse { stock, operation, company } = goods.warehouse;
+    async fn new_move(
+        &self,
+        product: &Product,
+        sku: &str,
+        warehouse: Warehouse,
+        units: i64,
+    ) -> Result<Value, ApiError> {
+        let Warehouse { stock, operation, company } = warehouse;
         let mut fields = json!({
-            "origin": self.plan.name, "product_id": goods.product.id, "product_uom_qty": units,
+            "origin": self.plan.name, "product_id": product.id, "product_uom_qty": units,
             "location_id": stock, "location_dest_id": self.erp.known.customers.first(),
             "picking_type_id": operation, "company_id": company,
         });
         if self.erp.odoo.session().await?.version.names_moves()
             && let Some(fields) = fields.as_object_mut()
         {
-            fields.insert("name".into(), goods.due.sku.as_str().into());
-            fields.insert("product_uom".into(), id(&goods.product.uom_id).into());
+            fields.insert("name".into(), sku.into());
+            fields.insert("product_uom".into(), id(&product.uom_id).into());
         }
         Ok(json!([0, 0, fields]))
     }
@@ -393,18 +502,36 @@ impl Run<'_> {
         self.erp.change("create", &json!({ "vals_list": [transfer] })).await
     }
 
-    /// Validates the units that the order has shipped. Others go to a backorder. Returns true if there were any.
-    async fn ship(&mut self, goods: &[Goods]) -> Result<bool, Stop> {
-        let (erp, delivery) = (self.erp, &self.delivery);
-        let mut shipped: BTreeMap<u64, i64> = BTreeMap::new();
-        for one in goods.iter().filter(|one| one.product.tracking == "none") {
-            let mut rest = one.to_ship(delivery);
-            for open in one.moves(delivery, false) {
-                let units = open.units.min(rest);
-                rest -= units;
-                shipped.extend((units > 0).then_some((open.id, units)));
-            }
+    /// Chooses the units to validate, by move. Units that Odoo has not reserved for them are among these only if it has
+    /// none reserved for others.
+    async fn shipments(&mut self, goods: &mut [Goods]) -> Result<BTreeMap<u64, i64>, Stop> {
+        let ships =
+            |one: &&mut Goods| one.product.tracking == "none" && one.to_ship(&self.delivery) > 0;
+        let goods: Vec<&mut Goods> = goods.iter_mut().filter(ships).collect();
+        let open = goods.iter().flat_map(|one| one.moves(&self.delivery, false));
+        let unreserved = |one: &&DeliveryMove| !one.is_reserved && one.units > 0;
+        let transfers: BTreeSet<u64> = open.filter(unreserved).map(|one| one.transfer).collect();
+        if !transfers.is_empty() {
+            self.erp.change("action_assign", &json!({ "ids": transfers })).await?;
+            self.delivery = self.erp.delivery(&self.plan.name).await?;
         }
+        let (delivery, mut all) = (&self.delivery, BTreeMap::new());
+        for one in goods {
+            let mut limits = BTreeMap::new();
+            for open in one.moves(delivery, false).filter(unreserved) {
+                limits.extend(self.erp.limit(open, delivery).await?.map(|most| (open.id, most)));
+            }
+            let shipped = one.shipments(delivery, &limits);
+            one.is_blocked = shipped.values().sum::<i64>() < one.to_ship(delivery);
+            all.extend(shipped);
+        }
+        Ok(all)
+    }
+
+    /// Validates the units that the order has shipped. Others go to a backorder. Returns true if there were any.
+    async fn ship(&mut self, goods: &mut [Goods]) -> Result<bool, Stop> {
+        let shipped = self.shipments(goods).await?;
+        let (erp, delivery) = (self.erp, &self.delivery);
         let version = erp.odoo.session().await?.version;
         let has_shipped = delivery.moves.iter().filter(|one| shipped.contains_key(&one.id));
         for transfer in has_shipped.map(|one| one.transfer).collect::<BTreeSet<_>>() {
@@ -429,3 +556,6 @@ impl Run<'_> {
         Ok(!shipped.is_empty())
     }
 }
+
+#[cfg(test)]
+mod tests;

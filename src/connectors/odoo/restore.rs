@@ -1,0 +1,112 @@
+//! Notices that a database was restored from a backup, by [marks](RecordMarks) of its newest records.
+//!
+//! Odoo never deletes or reopens a move that is done. Other records may be deleted, but their ids are given out again only
+//! after a restore. The database's `database.uuid` would not do: a restore may keep it, and only administrators can read it.
+
+use serde_json::{Value, json};
+use state::erp::{RecordMark, RecordMarks};
+use state::limits::SECOND_MS;
+
+use super::Odoo;
+use super::records::records;
+use crate::api::ApiError;
+
+const MOVE: &str = "stock.move";
+/// `create_date` is the start of a transaction. So a record may be a little younger than one with a higher id.
+const OVERLAP_MS: u64 = 2 * SECOND_MS;
+
+impl Odoo {
+    /// The new marks; `None` if the database has lost marked records.
+    pub(super) async fn check_marks(
+        &self,
+        marks: RecordMarks,
+    ) -> Result<Option<RecordMarks>, ApiError> {
+        let done = json!(["state", "=", "done"]);
+        let finished = self.first(MOVE, json!([done]), "date desc, id desc").await?;
+        let known = marks.finished;
+        if known.id > 0 && finished != known {
+            let found = self.first(MOVE, json!([done, ["id", "=", known.id]]), "id").await?;
+            if found != known {
+                return Ok(None);
+            }
+        }
+        let sale = self.newest("sale.order", marks.sale).await?;
+        let planned = self.newest(MOVE, marks.planned).await?;
+        Ok(sale.zip(planned).map(|(sale, planned)| RecordMarks { sale, planned, finished }))
+    }
+
+    /// The next mark of a model; `None` if an id up to the known one was given out again.
+    async fn newest(&self, model: &str, known: RecordMark) -> Result<Option<RecordMark>, ApiError> {
+        let newest = self.first(model, json!([]), "id desc").await?;
+        if known.id == 0 || newest == known {
+            return Ok(Some(newest));
+        }
+        let last = self.first(model, json!([["id", "<=", known.id]]), "id desc").await?;
+        let overlap = if last.id == known.id { 0 } else { OVERLAP_MS };
+        if last.created > known.created + overlap {
+            return Ok(None);
+        }
+        // The mark of a record that is gone stays, until a new id shows whether it was deleted or lost.
+        Ok(Some(if newest.id > known.id { newest } else { known }))
+    }
+
+    /// The first record of a search, or the default.
+    async fn first(&self, model: &str, domain: Value, order: &str) -> Result<RecordMark, ApiError> {
+        let asked =
+            json!({ "domain": domain, "fields": ["create_date"], "order": order, "limit": 1 });
+        let found = records(&self.search(model, &asked).await?)?;
+        let mark = |record: &Value| {
+            let created = channels::time::utc(record.get("create_date")?.as_str()?).ok()?;
+            Some(RecordMark { id: record.get("id")?.as_u64()?, created })
+        };
+        Ok(found.first().and_then(mark).unwrap_or_default())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use marketplace::fake::{Fake, FakeRequest, reply_with};
+
+    use super::*;
+    use crate::odoo::OdooSettings;
+    use crate::odoo::records::since;
+
+    /// Checks a database whose sales and moves are these: the id, the minute of its creation, and whether it is done.
+    async fn check(marks: RecordMarks, all: &'static [(u64, u64, bool)]) -> Option<RecordMarks> {
+        let fake = Fake::start(move |asked: FakeRequest| async move {
+            let domain = asked.json()["domain"].as_array().unwrap().clone();
+            let found = all.iter().rev().find(|(id, _, is_done)| {
+                domain.iter().all(|term| match term[2].as_u64() {
+                    Some(known) => *id == known || term[1] == "<=" && *id < known,
+                    None => *is_done,
+                })
+            });
+            let record =
+                found.map(|(id, at, _)| json!({ "id": id, "create_date": since(at * 60_000) }));
+            reply_with(200, json!(record.as_slice()).to_string())
+        })
+        .await;
+        let base_url = fake.url.clone();
+        let settings = OdooSettings { base_url, key: "key".into(), database: None, login: None };
+        Odoo::of_version(settings, 19).check_marks(marks).await.unwrap()
+    }
+
+    // A false alarm stops the sync, and a missed restore books sales on the wrong products.
+    #[tokio::test]
+    async fn a_restore_is_told_from_a_deletion() {
+        let known = &[(1, 1, true), (2, 2, false), (3, 3, false)];
+        let marks = check(RecordMarks::default(), known).await.unwrap();
+        assert_eq!((marks.finished.id, marks.sale.id, marks.planned.id), (1, 3, 3));
+        assert_eq!(check(marks, &[(1, 1, true)]).await, Some(marks), "deleted, or not reused yet");
+        let later = check(marks, &[(1, 1, true), (4, 9, true)]).await.unwrap();
+        assert_eq!((later.finished.id, later.sale.id), (4, 4));
+        for restored in [
+            &[(1, 1, true), (2, 9, false)][..],
+            &[(1, 1, true), (2, 2, false), (3, 9, false), (4, 9, false)],
+            &[(1, 1, false), (2, 2, false), (3, 3, false)],
+            &[],
+        ] {
+            assert_eq!(check(marks, restored).await, None, "{restored:?}");
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! Checks that an ERP was not restored before anything of it is reported, and carries out a resync: see
+//! [`state::erp::ErpDatabase`].
+//!
+//! A resync that is cut short begins again, here or on another node. The orders that it has replaced agree by then.
+
+use channels::Understood;
+use connectors::erp::Erp;
+use state::command::Fact;
+use state::erp::{DatabaseEvent, DatabaseStage, ErpDatabase, ErpFact, OrderDelivery};
+use state::machine::versions::Feature;
+use state::order::Order;
+
+use super::{PollPause, Poller};
+use crate::inbox::RecordStore;
+use crate::replica::agreed::ClusterView;
+
+/// Orders that are read at once.
+const READ_MAX: usize = 50;
+/// Orders of all channels that one step examines. The state is locked meanwhile.
+const EXAMINED_MAX: usize = 5_000;
+
+/// A walk over the orders of an ERP.
+#[derive(Default)]
+pub(super) struct ResyncWalk {
+    /// The resync that it belongs to.
+    resynced: state::Millis,
+    /// The rank after which it goes on.
+    after: Option<u64>,
+    is_done: bool,
+}
+
+fn fact(database: &ErpDatabase, event: DatabaseEvent) -> Fact {
+    Fact::Erp(ErpFact::Database { resynced: database.resynced, event })
+}
+
+/// The facts that replace a known order by the one that the ERP has; none if both agree.
+fn replacement(
+    database: &ErpDatabase,
+    (id, known): (&str, &Order),
+    found: Option<Understood>,
+) -> Vec<Fact> {
+    let images = match found {
+        Some(Understood::Facts(facts)) => facts,
+        // The poll has made a dead letter of it, or will.
+        Some(Understood::Dead(_)) => return Vec::new(),
+        _ => Vec::new(),
+    };
+    let agrees = images.iter().any(|image| match image {
+        Fact::Image { version, lines, traits: Some(traits), .. }
+        | Fact::Erp(ErpFact::Copy { version, lines, traits, .. }) => {
+            known.agrees_with(*version, lines, traits)
+        }
+        _ => false,
+    });
+    if agrees {
+        return Vec::new();
+    }
+    let redeliver = OrderDelivery::order_of(id).map(|_| DatabaseEvent::Redeliver(id.into()));
+    let forget = fact(database, DatabaseEvent::Forget(id.into()));
+    [forget].into_iter().chain(images).chain(redeliver.map(|event| fact(database, event))).collect()
+}
+
+impl<A: ClusterView, S: RecordStore> Poller<A, S> {
+    pub(super) fn database(&self) -> ErpDatabase {
+        self.cluster.look(|state| {
+            let known = state.data().channels.get(&self.channel.name);
+            known.map(|known| known.erp.database).unwrap_or_default()
+        })
+    }
+
+    /// Checks the marks of an ERP, and reports the outcome. Fails unless its changes may be reported.
+    pub(super) async fn check_database(&self) -> Result<(), PollPause> {
+        let is_used = || self.cluster.look(|state| state.uses(Feature::ErpOrders));
+        let Some(erp) = self.source.erp().filter(|_| is_used()) else { return Ok(()) };
+        let database = self.database();
+        if database.is_resyncing() {
+            return Err(PollPause::Restored);
+        }
+        let marks = erp.check_marks(database.marks).await?;
+        if marks != database.is_followed().then_some(database.marks) {
+            let event = marks.map_or(DatabaseEvent::Restored, DatabaseEvent::Intact);
+            self.note_database(&database, event).await?;
+        }
+        marks.map(drop).ok_or(PollPause::Restored)
+    }
+
+    pub(super) async fn note_database(
+        &self,
+        database: &ErpDatabase,
+        event: DatabaseEvent,
+    ) -> Result<(), PollPause> {
+        // Polls and deliveries may check within the same millisecond.
+        let id = format!("database:{event:?}@{}", (self.clock)());
+        Ok(self.note(id, fact(database, event)).await?)
+    }
+
+    /// Reads some orders of a resync again. Returns true if there are more.
+    pub(super) async fn read_again(
+        &self,
+        erp: &dyn Erp,
+        database: &ErpDatabase,
+        walk: &mut ResyncWalk,
+    ) -> Result<bool, PollPause> {
+        if walk.resynced != database.resynced {
+            *walk = ResyncWalk { resynced: database.resynced, ..ResyncWalk::default() };
+        }
+        if walk.is_done {
+            self.note_database(database, DatabaseEvent::Finished(DatabaseStage::Orders)).await?;
+            return Ok(false);
+        }
+        let (mut known, mut last) = (Vec::new(), None);
+        self.cluster.look(|state| {
+            let all = state.data().orders.entries().ranked(walk.after);
+            for (rank, (channel, id), order) in all.take(EXAMINED_MAX) {
+                last = Some(rank);
+                if *channel == self.channel.name {
+                    known.push((id.to_string(), order.get()));
+                }
+                if known.len() == READ_MAX {
+                    break;
+                }
+            }
+        });
+        let ids: Vec<String> = known.iter().map(|(id, _)| id.clone()).collect();
+        if !ids.is_empty() {
+            let mut found = erp.orders(&ids).await?;
+            for (id, order) in &known {
+                let facts = replacement(database, (id, order), found.remove(id));
+                if !facts.is_empty() {
+                    self.note_all(format!("resync:{id}@{}", (self.clock)()), facts).await?;
+                }
+            }
+        }
+        (walk.after, walk.is_done) = (last, last.is_none());
+        Ok(true)
+    }
+}

@@ -1,0 +1,137 @@
+//! Nothing tells a shop what its order's delivery or copy in an ERP has done, and a delivery that has left cannot follow a
+//! cancellation. The stock stays right, but a person must finish the other side.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::delivery::{asked_by, sum};
+use super::{DeliveryLine, ErpOrigin};
+use crate::machine::State;
+use crate::machine::versions::Feature;
+use crate::order::{Order, OrderLine, OrderPlace};
+
+/// The event that only one side of a sale has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum OneSided {
+    /// The ERP has shipped units that are open in the shop.
+    ShippedInErp,
+    /// The ERP has shipped, or still ships, units that the shop has cancelled.
+    CancelledInShop,
+    /// The ERP has cancelled units that are open in the shop.
+    CancelledInErp,
+}
+
+/// The units about which a shop's order and an ERP disagree.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OneSidedUnits {
+    /// The event.
+    pub event: OneSided,
+    /// Above 0. A kit counts as its components.
+    pub units: i64,
+    /// True if the ERP has a connector's copy, and no delivery. The connector may still report the event.
+    pub is_copied: bool,
+}
+
+/// The wanted and the shipped units by SKU.
+type Totals = BTreeMap<String, [i64; 2]>;
+
+fn totals<'a>(lines: impl IntoIterator<Item = &'a DeliveryLine>) -> Totals {
+    let mut totals = Totals::new();
+    for line in lines {
+        let [wanted, shipped] = totals.entry(line.sku.clone()).or_default();
+        *wanted = wanted.saturating_add(line.wanted);
+        *shipped = shipped.saturating_add(line.shipped);
+    }
+    totals
+}
+
+impl Order {
+    /// The event that only it or only the ERP has, unless its delivery is still to follow it.
+    #[must_use]
+    pub fn one_sided(&self) -> Option<OneSidedUnits> {
+        self.unmatched.filter(|_| self.delivery.as_ref().is_none_or(|of| of.due == of.sent))
+    }
+}
+
+impl State {
+    /// Sets [`Order::unmatched`] for the orders of one sale. The order with the delivery gets it, or else the original.
+    pub(crate) fn compare_sides(&self, orders: &mut [(OrderPlace, Order)]) {
+        if !self.uses(Feature::ErpOrders) {
+            return;
+        }
+        let shops = orders.iter().enumerate().filter(|(_, (_, order))| order.erp.is_none());
+        let first = shops.min_by_key(|(_, (_, order))| {
+            (order.delivery.as_ref().is_none_or(|of| of.due.is_empty()), order.is_copy)
+        });
+        let found = first.map(|(position, (_, order))| (position, self.unmatched(order, orders)));
+        for (position, (_, order)) in orders.iter_mut().enumerate() {
+            order.unmatched = found.filter(|(at, _)| *at == position).and_then(|(_, units)| units);
+        }
+    }
+
+    fn unmatched(&self, order: &Order, sale: &[(OrderPlace, Order)]) -> Option<OneSidedUnits> {
+        let data = &self.data;
+        let ((channel, _), _) = sale.iter().find(|(_, of)| of.erp.is_some())?;
+        let in_erp = || sale.iter().map(|(_, of)| of).filter(|of| of.erp.is_some());
+        let traits = || in_erp().filter_map(|of| of.erp.as_deref());
+        let is_copied = traits().any(|erp| erp.origin != ErpOrigin::Delivery);
+        let mut asked = match &order.delivery {
+            Some(delivery) if !is_copied => delivery.due.clone(),
+            _ => asked_by(data, order),
+        };
+        let is_cancelled = asked.is_empty();
+        // The ERP has no services, and no goods at locations that it lacks.
+        let lines = || in_erp().flat_map(|of| of.lines.values());
+        let skus: BTreeSet<String> = lines().flat_map(OrderLine::takes).map(|of| of.0).collect();
+        let is_compared = |line: &DeliveryLine| {
+            let level = data.level(&line.sku, &line.location);
+            level.is_some_and(|level| level.compared_with(channel).is_some())
+        };
+        asked.retain(|line| {
+            skus.contains(&line.sku)
+                && (is_copied
+                    || lines().any(|of| of.location == line.location)
+                    || is_compared(line))
+        });
+        let [has, kept] = [0, 1].map(|returns| {
+            let of_order = |of: &Order| {
+                sum(data, core::iter::once(of), |line| {
+                    let units = line.decided(of.whole);
+                    [units.sold - units.cancelled - returns * units.returned, units.fulfilled]
+                })
+            };
+            totals(&in_erp().flat_map(of_order).collect::<Vec<_>>())
+        });
+        let asked = totals(&asked);
+        let total = |units: fn([i64; 2], [i64; 2]) -> i64, in_erp: &Totals| {
+            let of = |totals: &Totals, sku| totals.get(sku).copied().unwrap_or_default();
+            let all = skus.iter().map(|sku| units(of(&asked, sku), of(in_erp, sku)).max(0));
+            all.fold(0, i64::saturating_add)
+        };
+        let (has_shipped, is_elsewhere) =
+            (traits().any(|erp| erp.has_shipped), traits().any(|erp| erp.ships_elsewhere));
+        let is_finished = has_shipped && has.values().all(|[wanted, shipped]| wanted == shipped);
+        let shipped = if is_finished && is_elsewhere {
+            total(|[wanted, shipped], _| wanted - shipped, &has)
+        } else {
+            total(|[wanted, shipped], [_, left]| wanted.min(left) - shipped, &kept)
+        };
+        let surplus = total(|[wanted, _], [kept, _]| kept - wanted, &kept);
+        let lacking = total(|[wanted, shipped], [has, _]| wanted - has.max(shipped), &has);
+        // A connector's copy may have other lines than its original, so only a whole cancellation counts.
+        let events = [
+            (OneSided::CancelledInShop, surplus, !is_copied || is_cancelled),
+            (OneSided::ShippedInErp, shipped, true),
+            (
+                OneSided::CancelledInErp,
+                lacking,
+                !has_shipped && !is_elsewhere && (!is_copied || has.is_empty()),
+            ),
+        ];
+        let (event, units, _) = events.into_iter().find(|(_, units, is)| *is && *units > 0)?;
+        Some(OneSidedUnits { event, units, is_copied })
+    }
+}
