@@ -121,7 +121,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         match why {
             PollPause::Api(ApiError::Unauthorised(_)) => stock.permission(),
             PollPause::Api(error) => fault::cure(self.channel.kind, error),
-            PollPause::Later(_) | PollPause::Endless(_) => "",
+            PollPause::Later(_) | PollPause::Endless(_) | PollPause::Restored => "",
         }
     }
 

@@ -57,21 +57,7 @@ impl State {
         }
         let (listing, sku) = (moved.listing.as_deref(), moved.sku.as_deref());
         let Some(sku) = self.data.names.resolve(cause.channel, listing, sku) else {
-            let Some(listing) = listing else {
-                return Err("a movement names neither SKU nor listing".into());
-            };
-            let waiter = Waiter::Movement {
-                moved: moved.clone(),
-                delivery: cause.delivery.into(),
-                received: cause.received,
-                letter: cause.letter,
-            };
-            if self.data.names.wait((cause.channel.into(), listing.into()), waiter) {
-                self.note_told(work, cause.channel, &moved.id, false);
-            }
-            return Err(NotApplied::Pending(alloc::format!(
-                "pending: no SKU is mapped to {listing:?}"
-            )));
+            return Err(self.await_mapping(work, cause, moved));
         };
         // A shipment that comes before its order must not take the units that other orders have committed.
         let sale = StockMove::sale_id(&moved.id);
@@ -125,6 +111,28 @@ impl State {
         self.end_reservation_of(work, &moved.id, &booking);
         self.note_told(work, cause.channel, &moved.id, true);
         Ok(())
+    }
+
+    /// Lets a movement wait until its listing has a SKU. Returns the reason why it is not booked.
+    fn await_mapping(
+        &mut self,
+        work: &mut Work,
+        cause: Cause<'_>,
+        moved: &StockMove,
+    ) -> NotApplied {
+        let Some(listing) = moved.listing.as_deref() else {
+            return "a movement names neither SKU nor listing".into();
+        };
+        let waiter = Waiter::Movement {
+            moved: moved.clone(),
+            delivery: cause.delivery.into(),
+            received: cause.received,
+            letter: cause.letter,
+        };
+        if self.data.names.wait((cause.channel.into(), listing.into()), waiter) {
+            self.note_told(work, cause.channel, &moved.id, false);
+        }
+        NotApplied::Pending(alloc::format!("pending: no SKU is mapped to {listing:?}"))
     }
 
     /// The reference under which an ERP has received goods. A file may report the same goods.

@@ -192,14 +192,7 @@ pub fn fact(text: &str) -> Fact {
             version: version(v),
             units: units.iter().map(|word| assigned(word)).collect(),
         },
-        ["unpaid", order, v, ref lines @ ..] => {
-            let lines = lines.iter().map(|word| {
-                let LineImage { listing, sku, quantity, .. } = image_line(word);
-                UnpaidLine { listing, sku, quantity }
-            });
-            let (order, version, lines) = (order.into(), version(v), lines.collect());
-            Fact::Held(UnpaidOrder { order, version, for_ms: HOUR_MS, lines })
-        }
+        ["unpaid", order, v, ref lines @ ..] => unpaid(order, version(v), lines),
         ["unplaced", order] => Fact::Unplaced { order: order.into() },
         ["reload", order, v] => Fact::Reload { order: order.into(), version: version(v) },
         ["fetched", order, asked] => Fact::Fetched { order: order.into(), asked: number(asked) },
@@ -207,6 +200,19 @@ pub fn fact(text: &str) -> Fact {
         ["unreadable", ref why @ ..] => Fact::Dead { reason: why.join(" "), body: b"{".to_vec() },
         _ => super::catalogue::fact(text),
     }
+}
+
+fn unpaid(order: &str, version: u64, lines: &[&str]) -> Fact {
+    let lines = lines.iter().map(|word| {
+        let LineImage { listing, sku, quantity, .. } = image_line(word);
+        UnpaidLine { listing, sku, quantity }
+    });
+    Fact::Held(UnpaidOrder {
+        order: order.into(),
+        version,
+        for_ms: HOUR_MS,
+        lines: lines.collect(),
+    })
 }
 
 /// The image of an order that names the number of another: `of=NUMBER`.
