@@ -58,7 +58,7 @@ impl Warehouse {
 #[test]
 fn reserved_and_expired_units_are_off_sale_and_orders_count_once() {
     let mut erp = Warehouse::new();
-    erp.tell("erp", "sale S1 NOW L1=MUG*3").tell("shop", "image 1 NOW L1=MUG*2");
+    erp.tell("erp", "sale S1 NOW L1=MUG*3").tell("shop", "order 1 NOW L1=MUG*2");
     let row = "MUG*20 free=7 held:M1=MO1*6 expired=4";
     erp.poll(row).has(20, 5).poll(row).has(20, 5);
     let level = erp.0.state.data().level("MUG", "main").unwrap();
@@ -116,7 +116,7 @@ fn a_surplus_of_the_ledger_is_off_sale_until_a_person_decides() {
 #[test]
 fn an_archived_product_is_off_sale_without_a_shortfall() {
     let mut erp = Warehouse::new();
-    erp.tell("shop", "image 1 NOW L1=MUG*2").poll("MUG*20 free=0 archived=20").has(20, 0);
+    erp.tell("shop", "order 1 NOW L1=MUG*2").poll("MUG*20 free=0 archived=20").has(20, 0);
 }
 
 // Blocked units must follow their SKU, and must not outlive their reason.

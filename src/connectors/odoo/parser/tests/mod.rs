@@ -149,7 +149,7 @@ fn a_move_counts_in_the_unit_of_its_product() {
     assert_eq!(moved(&with(2.0, 2.0, 24.0)).quantity, 24);
     assert_eq!(moved(&with(1.0, 3.0, 36.0)).quantity, 12, "less than was asked for");
     assert_eq!(moved(&with(0.5, 1.0, 12.0)).quantity, 6);
-    assert!(is_dead(&with(1.0, 12.0, 1.0)), "a twelfth of what is kept in dozens");
+    assert!(matches!(with(1.0, 12.0, 1.0), Understood::Ignored(_)), "a twelfth is no whole unit");
     assert_eq!(moved(&with(7.0, 5.0, 5.0)).quantity, 7, "more than was asked for");
 }
 
