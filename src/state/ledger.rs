@@ -7,7 +7,6 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::erp::ErpLevel;
 use crate::limits::{INCOMING_REFERENCES_MAX, LEVEL_MAX, QUANTITY_MAX};
 use crate::{Id, Millis, PackedMap, Stamp};
 
@@ -495,4 +494,47 @@ fn arrive(level: &mut Level, reference: &str, quantity: i64) -> i64 {
         level.incoming.remove(reference);
     }
     arrived
+}
+
+/// An ERP's account of the units that it has of a product at a location. The units of orders are in no field.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FreeStock {
+    /// Units that it can still promise, rounded down.
+    pub units: i64,
+    /// Reservations without an order.
+    pub reservations: Vec<OpenMove>,
+    /// Unreserved units of expired lots.
+    pub expired: i64,
+    /// Units that would be free if the product were not archived.
+    pub archived: i64,
+    /// Units of which a part is taken, and reservations beyond the listed ones.
+    pub other: i64,
+    /// Receipts that it expects.
+    pub incoming: Vec<OpenMove>,
+}
+
+/// A movement that an ERP has planned.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenMove {
+    /// The id that it will have as a [`StockMove`](crate::command::StockMove).
+    pub id: String,
+    /// The name of its document, such as a manufacturing order or a purchase order.
+    pub reference: String,
+    /// Units.
+    pub units: i64,
+}
+
+/// The part of a level that follows an ERP. A level has none while nothing is blocked or incoming.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ErpLevel {
+    /// The ERP.
+    pub channel: Id,
+    /// Its account at the last poll, without the movements that were booked since.
+    pub free: FreeStock,
+    /// The part of the level's reserved units that is blocked.
+    pub blocked: i64,
+    /// Uncommitted units beyond the free ones, at the last poll.
+    pub(crate) excess: i64,
+    /// Since when units are blocked for an unknown reason.
+    pub unexplained_since: Option<Millis>,
 }

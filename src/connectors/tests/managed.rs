@@ -33,7 +33,7 @@ async fn seller(kind: &str, respond: fn(&FakeRequest) -> String) -> (Box<dyn Ord
     let (more, hooks) = if is_amazon {
         (
             format!(
-                r#", refresh_token = "r", seller_id = "S", marketplaces = ["{GERMANY}", "{FRANCE}", "{BRITAIN}"]"#
+                r#", refresh_token = "a-refresh-token", seller_id = "S", marketplaces = ["{GERMANY}", "{FRANCE}", "{BRITAIN}"]"#
             ),
             r#"sns = { topics = ["arn:aws:sns:eu-west-1:123456789012:orders"] }"#,
         )
@@ -41,7 +41,7 @@ async fn seller(kind: &str, respond: fn(&FakeRequest) -> String) -> (Box<dyn Ord
         (String::new(), r#"secrets = ["0123456789abcdef0123456789abcdef"]"#)
     };
     let api = format!(
-        r#"base_url = "{url}", token_url = "{url}/token", client_id = "c", client_secret = "s""#
+        r#"base_url = "{url}", token_url = "{url}/token", client_id = "c", client_secret = "a-client-secret""#
     );
     let section = format!("name = \"shop\"\nkind = \"{kind}\"\n{hooks}\napi = {{ {api}{more} }}");
     (channel(&section).source().unwrap(), fake)

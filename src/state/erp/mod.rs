@@ -25,10 +25,11 @@ use serde::{Deserialize, Serialize};
 use crate::Millis;
 use crate::order::{LineImage, OrderTraits};
 
+pub use crate::ledger::{ErpLevel, FreeStock, OpenMove};
 pub use comparison::{DifferenceCause, OnHand};
 pub use database::{DatabaseEvent, DatabaseStage, ErpDatabase, RecordMark, RecordMarks};
 pub use delivery::{DeliveryLine, DeliveryReport, OrderDelivery};
-pub use free::{BlockReason, ErpLevel, FreeStock, OpenMove};
+pub use free::BlockReason;
 pub use one_sided::{OneSided, OneSidedUnits};
 pub use order::{ErpImage, ErpOrder, ErpOrigin, LineLocation, OrderMove};
 

@@ -139,7 +139,7 @@ fn the_copy_of_a_fulfilled_order_takes_no_stock() {
         }
     }
     // A count after the shipment is right, and must not get the units on top.
-    let node = story(&format!("{AMAZON}; {}; file count A 9 v30s; {}", events[2], events[0]));
+    let node = story(&format!("{AMAZON}; {}; file count A 9 30s; {}", events[2], events[0]));
     assert_eq!(level(&node, "main"), (9, 0));
 }
 
