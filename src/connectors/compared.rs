@@ -191,15 +191,6 @@ pub fn put<T>(all: &mut [T], place: usize, value: T) {
     }
 }
 
-/// The whole units in a number. A part of a unit cannot be sold.
-#[must_use]
-pub fn whole(units: f64) -> Option<i64> {
-    // Larger floats are no exact units. A barcode of 14 digits must fit, so that it can be set back.
-    let in_range = units.abs() <= 1e15;
-    // 5.999 999 counts as six, because sums of floats are not exact.
-    in_range.then(|| format!("{:.0}", (units + 1e-6).floor()).parse().ok()).flatten()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -250,12 +241,5 @@ mod tests {
         // Another key means another call.
         let other = compared.judge(&rows, &again, "b");
         assert_eq!(other, [Some(RowOutcome::Stale), Some(RowOutcome::Stale), None]);
-    }
-
-    /// A fraction that is rounded up is sold and not there.
-    #[test]
-    fn parts_of_units_are_not_for_sale() {
-        let floats = [17.0, 16.999_999_9, 2.5, -0.5, 1e300, f64::NAN];
-        assert_eq!(floats.map(whole), [Some(17), Some(17), Some(2), Some(-1), None, None]);
     }
 }

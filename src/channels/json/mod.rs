@@ -145,6 +145,15 @@ impl Scalar {
     }
 }
 
+/// The whole units in a number. A part of a unit cannot be sold.
+#[must_use]
+pub fn whole_units(units: f64) -> Option<i64> {
+    // Larger floats are no exact units. A barcode of 14 digits must fit, so that it can be set back.
+    let in_range = units.abs() <= 1e15;
+    // 5.999 999 counts as six, because sums of floats are not exact.
+    in_range.then(|| format!("{:.0}", (units + 1e-6).floor()).parse().ok()).flatten()
+}
+
 /// A quantity in millionths of a unit, never negative.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Measure(i64);
@@ -222,4 +231,16 @@ where
     D: serde::Deserializer<'de>,
 {
     Option::deserialize(deserializer).map(Some)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A fraction that is rounded up is sold and not there.
+    #[test]
+    fn parts_of_units_are_not_for_sale() {
+        let floats = [17.0, 16.999_999_9, 2.5, -0.5, 1e300, f64::NAN];
+        assert_eq!(floats.map(whole_units), [Some(17), Some(17), Some(2), Some(-1), None, None]);
+    }
 }

@@ -164,7 +164,8 @@ fn wrong_lines(carrier: &Carrier) -> Vec<(String, Vec<Line>)> {
         ];
         let quantity = |q: &&str| (format!("of {q}"), vec![Line::new(7, "MUG", q)]);
         // WooCommerce sells by length and weight: a part of a unit is taken from the stock as a whole unit.
-        let is_sold = |q: &&&str| carrier.sender == "woo" && **q == "1.5";
+        // Odoo moves such parts too: its free quantity keeps them off sale.
+        let is_sold = |q: &&&str| ["woo", "odoo"].contains(&carrier.sender) && **q == "1.5";
         all.extend(quantities.iter().filter(|q| !is_sold(q)).map(quantity));
     }
     if carrier.lines {

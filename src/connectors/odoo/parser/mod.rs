@@ -353,7 +353,7 @@ fn factor(units: f64, others: f64) -> f64 {
 }
 
 fn rounded_down(units: f64) -> Result<i64, String> {
-    crate::compared::whole(units).ok_or_else(|| "a quantity is out of range".into())
+    json::whole_units(units).ok_or_else(|| "a quantity is out of range".into())
 }
 
 /// Returns true if a quantity has a part of a unit. Sums of floats are not exact.

@@ -439,7 +439,7 @@ fn at(place: &OfferAddress) -> Result<At, String> {
 fn shown(places: &[OfferAddress], shelves: &Shelves) -> Vec<Shown> {
     let shown = |place: &OfferAddress| {
         let on_hand = shelves.get(&at(place)?).map_or(0.0, QuantShelf::on_hand);
-        let on_hand = compared::whole(on_hand).map(|units| units.max(0));
+        let on_hand = channels::json::whole_units(on_hand).map(|units| units.max(0));
         on_hand.ok_or_else(|| "its quantity is out of range".into())
     };
     places.iter().map(shown).collect()

@@ -256,7 +256,7 @@ impl Product {
         }
         match (&self.manage_stock, self.stock_quantity) {
             (Value::Bool(true), units) => {
-                let whole = compared::whole(units.unwrap_or(0.0));
+                let whole = channels::json::whole_units(units.unwrap_or(0.0));
                 whole.map(|units| units.max(0)).ok_or_else(|| "its quantity is out of range".into())
             }
             (Value::String(_), _) => Err(OF_PARENT.into()),
@@ -269,7 +269,7 @@ impl Product {
         if let Some(fault) = &self.error {
             return fault.became();
         }
-        match (&self.manage_stock, self.stock_quantity.and_then(compared::whole)) {
+        match (&self.manage_stock, self.stock_quantity.and_then(channels::json::whole_units)) {
             (Value::Bool(true), Some(shown)) if shown == quantity => RowOutcome::Confirmed,
             // A plugin may have changed the quantity.
             (Value::Bool(true), _) => RowOutcome::Unknown,
