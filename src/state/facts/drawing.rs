@@ -1,41 +1,25 @@
-//! Orders at [sums](crate::allocation::sums): commits their units at locations, and moves them when a location runs short.
+//! Commits the units of orders at [sums](crate::allocation::sums) at their locations.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::cmp::Reverse;
 
 use super::context::OrderContext;
-use super::{Cause, next_letter};
 use crate::Millis;
-use crate::allocation::sums::{Reach, Router, is_sum};
+use crate::allocation::sums::{Router, is_sum};
 use crate::ledger::MovementKind;
-use crate::limits::MOVED_PER_COMMAND_MAX;
 use crate::machine::data::Data;
-use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::order::drawn::by_location;
-use crate::order::{
-    CloseAs, DrawnMove, DrawnUnits, LinePlaces, LineUnits, Order, OrderLine, OrderPlace, OrderSet,
-};
+use crate::order::{CloseAs, DrawnUnits, LinePlaces, LineUnits, Order, OrderLine};
 use crate::stock::booking::Booking;
-use crate::stock::kits::Parts;
 
 /// The lines of an order whose sites have changed, each with the units that the ledger has of it.
 pub(super) type ChangedLines = BTreeMap<String, Vec<DrawnUnits>>;
 
-/// The units of an order line that wait at a location.
-struct WaitingLine {
-    placed: Millis,
-    order: OrderPlace,
-    line: String,
-    site: String,
-    units: i64,
-}
-
 impl Data {
     /// The locations of a channel's site.
-    fn locations_of(&self, channel: &str, site: &str) -> &[String] {
+    pub(super) fn locations_of(&self, channel: &str, site: &str) -> &[String] {
         self.channels.get(channel).map(|known| known.sources_of_site(site)).unwrap_or_default()
     }
 
@@ -119,35 +103,6 @@ impl Data {
             }
         }
     }
-
-    /// The locations to which some committed units of a line move, because `from` lacks units. All of them move if one
-    /// location can ship them. Otherwise the lacking ones do, and only a shortfall takes units that others have on sale.
-    fn way_out(
-        &self,
-        (channel, site): (&str, &str),
-        parts: Parts,
-        from: &str,
-        units: i64,
-        waiting: i64,
-    ) -> Vec<(String, i64)> {
-        let lacking = |has: &dyn Fn(&str) -> i64| {
-            let stocked = parts.iter().filter(|(part, _)| !self.is_stockless(part));
-            let lack = stocked.map(|(part, each)| -has(part).div_euclid((*each).max(1)));
-            lack.max().unwrap_or(0).clamp(0, waiting)
-        };
-        let owed = lacking(&|part| self.available(part, from));
-        let mut short = lacking(&|part| self.covered_at(part, from));
-        let mut router =
-            Router::new(self, channel, self.locations_of(channel, site), parts).leaving(from);
-        if let Some(whole) = router.whole(units).filter(|_| owed > 0) {
-            return alloc::vec![(whole.clone(), units)];
-        }
-        short -= router.take(owed, Reach::Free);
-        for reach in [Reach::FreeAhead, Reach::Any, Reach::AnyAhead] {
-            short -= router.take(short, reach);
-        }
-        router.taken()
-    }
 }
 
 impl State {
@@ -186,7 +141,7 @@ impl State {
     }
 
     /// Books the difference between two states of a line. `booking` has all but kind, units and location.
-    fn book_drawn(
+    pub(super) fn book_drawn(
         &mut self,
         work: &mut Work,
         booking: &Booking<'_>,
@@ -217,133 +172,5 @@ impl State {
                 }
             }
         }
-    }
-
-    /// Moves orders of the changed SKUs from locations that lack units to others of their sums. If there are too many, the
-    /// next ticks go on.
-    pub(crate) fn move_short_orders(&mut self, work: &mut Work, changed: &[String]) {
-        if self.short.is_empty() || self.data.sums().next().is_none() {
-            return;
-        }
-        let related: BTreeSet<String> =
-            changed.iter().flat_map(|sku| self.data.kits.related(sku)).collect();
-        let mut budget = MOVED_PER_COMMAND_MAX;
-        for sku in related {
-            let parts = self.data.stocked_parts(&sku);
-            let stocks = parts.iter().filter_map(|(part, _)| self.data.stock.get(part.as_str()));
-            let short = stocks.flat_map(|stock| stock.owing());
-            for location in short.map(|(at, _)| at).collect::<BTreeSet<_>>() {
-                let mut stuck = BTreeSet::new();
-                for waiting in self.movable(&sku, &location) {
-                    let sum = (waiting.order.0.clone(), waiting.site.clone());
-                    if budget == 0 {
-                        self.data.moving.insert(sku.as_str().into());
-                        break;
-                    } else if !stuck.contains(&sum) && self.move_line(work, &waiting, &location) {
-                        budget -= 1;
-                    } else {
-                        stuck.insert(sum);
-                    }
-                }
-            }
-        }
-    }
-
-    /// Goes on moving the orders of one SKU.
-    pub(crate) fn continue_moving(&mut self, work: &mut Work) {
-        if let Some(sku) = self.data.moving.pop_first() {
-            work.touch(&sku, None);
-        }
-    }
-
-    /// The newest lines of a SKU at a location that have as many units as it lacks, oldest first. Only lines count whose
-    /// sum has units elsewhere.
-    fn movable(&self, sku: &str, location: &str) -> Vec<WaitingLine> {
-        let (data, mut found) = (&self.data, Vec::new());
-        for (channel, known) in &data.channels {
-            for site in known.sums().filter_map(|(place, _)| known.sum_site(place)) {
-                let set = OrderSet::Drawn { channel, site: &site, sku, location };
-                let mut orders = self.orders_in(set).peekable();
-                let way_out =
-                    || data.way_out((channel, &site), data.kits.parts(sku), location, 1, 1);
-                if orders.peek().is_none() || way_out().is_empty() {
-                    continue;
-                }
-                for (place, order) in orders.filter(|(place, _)| place.0 == *channel) {
-                    let order = order.get();
-                    for (id, places) in &order.places {
-                        let is_of_sku =
-                            order.lines.get(id).is_some_and(|of| of.sku.as_deref() == Some(sku));
-                        let drawn = places
-                            .drawn
-                            .iter()
-                            .filter(|of| is_of_sku && of.site == site && of.location == location);
-                        found.extend(drawn.filter(|of| of.units.committed > 0).map(|of| {
-                            WaitingLine {
-                                placed: order.placed_at(),
-                                order: place.clone(),
-                                line: id.clone(),
-                                site: site.clone(),
-                                units: of.units.committed,
-                            }
-                        }));
-                    }
-                }
-            }
-        }
-        found.sort_by_cached_key(|of| Reverse((of.placed, of.order.1.len(), of.order.clone())));
-        let mut lacking = -data.available(sku, location);
-        found.retain_mut(|of| {
-            of.units = of.units.min(lacking);
-            lacking -= of.units;
-            of.units > 0
-        });
-        found.reverse();
-        found
-    }
-
-    /// Moves units of a line away from a location. Returns false if there is no other for them.
-    fn move_line(&mut self, work: &mut Work, waiting: &WaitingLine, from: &str) -> bool {
-        let WaitingLine { order: place, line: id, site, .. } = waiting;
-        let Some(mut order) = self.order(place) else { return false };
-        let Some((line, places)) = order.lines.get(id).zip(order.places.get_mut(id)) else {
-            return false;
-        };
-        let before = places.everywhere(line);
-        let here = before.iter().find(|of| of.site == *site && of.location == from);
-        let units = here.map_or(0, |of| of.units.committed);
-        let moves = self.data.way_out((&place.0, site), line.takes(), from, units, waiting.units);
-        if moves.is_empty() {
-            return false;
-        }
-        for (to, units) in moves {
-            places.shift(site, from, &to, units);
-            if self.uses(Feature::Shipments) {
-                places.note_move(DrawnMove {
-                    site: site.clone(),
-                    from: from.into(),
-                    to,
-                    units,
-                    at: work.stamp.now,
-                });
-            }
-        }
-        places.drawn.retain(|of| of.units != LineUnits::default());
-        let delivery = alloc::format!("move:{}:{}", place.0, place.1);
-        let cause = Cause {
-            channel: &place.0,
-            delivery: &delivery,
-            received: work.stamp.now,
-            letter: next_letter(work),
-        };
-        let reason = Some("the order moves, because its location lacks units");
-        let sale = OrderContext::new(cause).booking((&place.1, id), line, MovementKind::Sale, 0);
-        let booking = Booking { reason, is_reported: false, ..sale };
-        self.book_drawn(work, &booking, line, &before, &places.everywhere(line));
-        self.put_order(place.clone(), &order);
-        if order.delivery.is_some() {
-            work.drawn_deliveries.push(place.clone());
-        }
-        true
     }
 }

@@ -11,7 +11,7 @@
 //! | `shipments` | the times at which goods moved |
 //! | `products` | lines that change their product |
 //! | `adoption` | orders of a shop that is connected again under another name |
-//! | `drawing` | orders at a sum of locations |
+//! | `drawing`, `rerouting` | orders at a sum of locations, and their moves when one runs short |
 //! | `moved` | stock that moved outside of any order |
 
 mod adoption;
@@ -27,6 +27,7 @@ mod orders;
 mod places;
 mod products;
 mod renaming;
+mod rerouting;
 mod settling;
 mod shipments;
 

@@ -34,7 +34,7 @@ pub enum OrderSet<'a> {
         channel: &'a str,
         /// The site of the sum.
         site: &'a str,
-        /// The SKU of the line, which may be a kit.
+        /// The SKU of the line, or one of its components.
         sku: &'a str,
         /// The location.
         location: &'a str,
@@ -45,6 +45,15 @@ pub enum OrderSet<'a> {
         channel: &'a str,
         /// The location.
         location: &'a str,
+    },
+    /// Copies with an open line at a sum whose units another order of their sale has committed.
+    IdleCopies {
+        /// The channel.
+        channel: &'a str,
+        /// The site of the sum.
+        site: &'a str,
+        /// The SKU of the line, or one of its components.
+        sku: &'a str,
     },
 }
 
@@ -62,6 +71,7 @@ impl OrderSet<'_> {
             Self::Drawn { channel, site, sku, location } => {
                 return hash_of(&[channel, site, sku, location]);
             }
+            Self::IdleCopies { channel, site, sku } => return hash_of(&[channel, site, sku]),
             Self::DrawnFrom { channel, location } => return hash_of(&[channel, location]),
         })
     }
@@ -127,16 +137,17 @@ fn sets(channel: &str, order: &Order) -> BTreeSet<u64> {
         let all = skus.map(|sku| OrderSet::OpenOf(sku)).chain(ids).chain([OrderSet::Open]);
         sets.extend(all.map(OrderSet::hash));
     }
-    for (id, places) in &order.places {
-        let Some(sku) = order.lines.get(id).and_then(|line| line.sku.as_deref()) else { continue };
-        for DrawnUnits { site, location, .. } in
-            places.drawn.iter().filter(|of| of.units.committed > 0)
-        {
-            let all = [
-                OrderSet::Drawn { channel, site, sku, location },
-                OrderSet::DrawnFrom { channel, location },
-            ];
-            sets.extend(all.map(OrderSet::hash));
+    for (id, line) in &order.lines {
+        let skus = || line.sku.iter().chain(line.parts.iter().map(|(part, _)| part));
+        let drawn = order.places.get(id).into_iter().flat_map(|places| &places.drawn);
+        for DrawnUnits { site, location, .. } in drawn.filter(|of| of.units.committed > 0) {
+            let all = skus().map(|sku| OrderSet::Drawn { channel, site, sku, location });
+            let from = line.sku.as_ref().map(|_| OrderSet::DrawnFrom { channel, location });
+            sets.extend(all.chain(from).map(OrderSet::hash));
+        }
+        if order.is_idle_copy(id) {
+            let site = &line.location;
+            sets.extend(skus().map(|sku| OrderSet::IdleCopies { channel, site, sku }.hash()));
         }
     }
     sets

@@ -32,6 +32,9 @@ pub struct LinePlaces {
     /// The moves of its committed units within sums, oldest first.
     #[serde(with = "formats::since_4")]
     pub moves: Vec<DrawnMove>,
+    /// True if the line is a copy that took over the units of its sale, because their location ran short.
+    #[serde(with = "formats::since_4")]
+    pub took_over: bool,
 }
 
 /// Units of a line that are booked at one location.

@@ -126,6 +126,17 @@ impl OrderLine {
 }
 
 impl Order {
+    /// Returns true for an open line of a copy at a sum that has no units of its own, and could take over those of its sale.
+    pub(crate) fn is_idle_copy(&self, id: &str) -> bool {
+        let is_open =
+            |line: &OrderLine| is_sum(&line.location) && line.decided(self.whole).net().0 > 0;
+        self.is_copy
+            && !self.same_sale.is_empty()
+            && self.fulfilled_by.is_none()
+            && self.places.get(id).is_none_or(|at| at.drawn.is_empty() && !at.took_over)
+            && self.lines.get(id).is_some_and(is_open)
+    }
+
     /// Sets the parts of an order that is settled alone. If other orders of its sale are forgotten, they have booked
     /// their parts for good, so the parts of this order do not grow.
     pub(crate) fn keep_parts(&mut self) {
@@ -176,7 +187,9 @@ pub(crate) fn divide(
                 continue;
             };
             let spread = order.places.get(id);
+            let took_over = spread.is_some_and(|at| at.took_over);
             let is_placed = !has_places(channel)
+                || took_over
                 || spread.is_some_and(|at| !at.assigned.is_empty())
                 || keeps_shipments && own.fulfilled > 0;
             let location = match spread.map(|at| at.drawn.as_slice()).unwrap_or_default() {
@@ -194,7 +207,7 @@ pub(crate) fn divide(
                 is_placed_copy: order.is_copy && is_placed,
                 has_placed_shipment: keeps_shipments
                     && spread.is_some_and(|at| at.has_shipment(line)),
-                is_spread: is_away(own) || keeps_shipments && is_away(unreturned),
+                is_spread: took_over || is_away(own) || keeps_shipments && is_away(unreturned),
                 own: SaleUnits::of(own),
                 aside: SaleUnits::default(),
                 written_off: line.written_off(order.whole).min(own.fulfilled),

@@ -161,6 +161,38 @@ fn a_shipment_leaves_where_its_order_was_then() {
     ends(&format!("{sold}; shop: order 1 v61s L=A*2+shipped:2"), "A@north at 61s -2");
 }
 
+// The copy could have been shipped from the north, and main was called oversold.
+#[test]
+fn a_copy_at_a_sum_takes_over_from_a_short_location() {
+    let store = "channel store main silent from=main+north";
+    let events = [
+        "shop: order 1234567890 v1s L=A*2",
+        "store: copy 7 v2s of=1234567890 L=A*2",
+        "adjustment A -9",
+    ];
+    in_any_order(store, &events, "A@north committed 2");
+    let moved = format!("{store}; {}; wait 60s", events.join("; "));
+    ends(&format!("{moved}; receipt A 9"), "A@north committed 2");
+    let shipped = [
+        "shop: order 1234567890 v99s L=A*2+shipped:2",
+        "store: copy 7 v99s of=1234567890 L=A*2+shipped:2",
+    ];
+    in_any_order(&moved, &shipped, "A@north at 99s -2");
+    let cancelled = ["shop: order 1234567890 v99s L=A*0", "store: copy 7 v99s of=1234567890 L=A*0"];
+    in_any_order(&moved, &cancelled, "");
+    // Without units elsewhere, the original keeps its place.
+    in_any_order(&format!("{store}; adjustment A -7 @north"), &events, "A@main committed 2");
+}
+
+// Today's recipe decided which orders could move, so this one stayed at a location without its component.
+#[test]
+fn a_sold_kit_moves_by_the_components_that_it_was_sold_with() {
+    let sold = "channel shop main silent from=main+north; kit K A*2; shop: order 1 v1s L=K*2";
+    for recipe in ["B*1", "A*1 B*1", "A*2"] {
+        ends(&format!("{sold}; kit K {recipe}; adjustment A -9"), "A@north committed 4");
+    }
+}
+
 // A return during a wrong link stayed on the wrong SKU.
 #[test]
 fn a_return_is_of_the_goods_that_were_shipped() {
