@@ -27,8 +27,6 @@ pub(crate) struct OrderTiming {
     latest: Millis,
     /// True if the channel compares and sets a quantity in one step, so that no push overwrites an order.
     sets_atomically: bool,
-    /// True unless it is a sale. A reading cannot tell a restock from a sale that it hides.
-    may_hide_sales: bool,
 }
 
 impl OrderTiming {
@@ -39,7 +37,6 @@ impl OrderTiming {
         (channel.edit_mode() != EditMode::Overwrite).then(|| Self {
             earliest: placed.map_or(latest, |placed| placed.min(latest)),
             latest,
-            may_hide_sales: booking.kind != MovementKind::Sale,
             sets_atomically: channel.capabilities().sets_atomically,
         })
     }
@@ -58,11 +55,13 @@ impl Listing {
     }
 
     /// Notes an order, and returns the time of the oldest reading that it may explain.
-    pub(crate) fn note_order(&mut self, order: OrderTiming, now: Millis) -> Millis {
+    pub(crate) fn note_order(&mut self, order: OrderTiming, units: i64, now: Millis) -> Millis {
+        self.retire_balance(now);
         let is_crossed = self.is_crossed_by_push(order, now);
         let since = order.earliest.saturating_sub(if is_crossed { 0 } else { CLOCK_AHEAD_MS });
         if is_crossed {
             self.traces.add(Trace::Crossed, order.latest);
+            self.tolerate(units, now);
         }
         // An overwritten sale can pass for a part of an earlier surplus: see `note_masking`.
         let is_near = |of: &&mut Difference| {
@@ -70,8 +69,7 @@ impl Listing {
             (since.saturating_sub(margin)..=order.latest + READ_WITHIN_MS).contains(&of.since)
         };
         for found in self.unexplained.edits_mut().filter(is_near) {
-            found.marks.is_inexact |=
-                is_crossed || order.may_hide_sales && found.marks.is_partly_sold;
+            found.marks.is_inexact |= is_crossed;
         }
         since
     }

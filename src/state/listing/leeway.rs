@@ -90,22 +90,24 @@ impl Listing {
 
     /// Updates the leeway after a reading or a confirmed push of the intent at log index `intent`. `pushed` is the change that
     /// a confirmed push made. Returns the absorbed units: above zero, open sales that had not lowered the quantity.
+    /// `None` if an unanswered push may have moved some of them.
     pub(crate) fn balance(
         &mut self,
         before: &Self,
         pushed: Option<i64>,
         intent: u64,
         now: Millis,
-    ) -> i64 {
+    ) -> Option<i64> {
         self.leeway.0.retain(|known| !known.is_settled || now < known.until);
         let quantities = self.explained_quantity().zip(before.explained_quantity());
         let absorbed = quantities.map_or(0, |(new, old)| new - old - pushed.unwrap_or(0));
         let lost =
             before.in_flight.filter(|_| pushed.is_none()).map(|push| push.quantity - push.from);
         let is_certain = lost.is_none() && before.unanswered.is_none();
+        let is_open = !is_certain && absorbed != 0 && Some(absorbed) != lost;
         if is_certain {
             self.note_absorbed(absorbed, now);
-        } else if absorbed != 0 && Some(absorbed) != lost {
+        } else if is_open {
             // No reading tells which of these units the unanswered push moved.
             self.note_absorbed(UNKNOWN_UNITS_MAX, now);
             self.note_absorbed(-UNKNOWN_UNITS_MAX, now);
@@ -118,7 +120,7 @@ impl Listing {
         for known in &mut self.leeway.0 {
             known.is_settled = !self.must_read && !self.unexplained.may_drift(known.units);
         }
-        if is_certain { absorbed } else { 0 }
+        (!is_open).then_some(if is_certain { absorbed } else { 0 })
     }
 
     /// Returns true if orders may have caused a difference whose wait has ended. Their leeway is then used up.

@@ -28,6 +28,7 @@
 //! | `unexplained` | differences that no order has explained yet |
 //! | `edit`, `traces` | the size of an edit; recent events that tell it from an echo |
 //! | `crossing` | keeps later orders from changing that size |
+//! | `balance` | finds out afterwards if that size was wrong |
 //! | `leeway` | differences that orders may have caused, and will never explain |
 //! | `unsure` | sales that may not have lowered the listing |
 //! | `unseen` | takes back sales that were made at another place |
@@ -36,6 +37,7 @@
 //! | `stale` | changes that a channel does not show yet |
 //! | `due` | lists of listings that wait, by time |
 
+mod balance;
 mod crossing;
 mod due;
 mod edit;
@@ -59,6 +61,7 @@ use crate::command::ListingSpec;
 use crate::sync::first_counts::CountNote;
 use crate::{Millis, Stamp, limits};
 
+pub use balance::EditBalance;
 pub(crate) use crossing::OrderTiming;
 pub use due::DueListings;
 pub(crate) use due::{Place, place_of};
@@ -162,6 +165,9 @@ pub struct Listing {
     /// Recent events by which edits are judged.
     #[serde(with = "formats::since_4")]
     pub traces: ListingTraces,
+    /// `None` unless its channel's edits count, and its readings have crossed orders.
+    #[serde(with = "formats::since_4")]
+    pub edit_balance: Option<EditBalance>,
 }
 
 /// A push that was committed and has no outcome yet.
@@ -264,12 +270,13 @@ impl Listing {
     }
 
     /// When the listing must be checked even if nothing happens to it: at the end of an unanswered push, of
-    /// unexplained units, or of a pause.
+    /// unexplained units, of a pause, or of an [`EditBalance`].
     #[must_use]
     pub fn wakes_at(&self) -> Option<Millis> {
         let unanswered = self.unanswered.filter(|_| !self.must_read).map(|push| push.until);
         let paused = self.overwrite.and_then(|overwrite| overwrite.paused_until);
-        unanswered.into_iter().chain(self.unexplained.ends_at()).chain(paused).min()
+        let balance = self.edit_balance.and_then(EditBalance::ends_at);
+        [unanswered, self.unexplained.ends_at(), paused, balance].into_iter().flatten().min()
     }
 
     /// When its quantity was last known: the last reading or confirmed push.

@@ -46,6 +46,8 @@ pub(crate) struct ReadingTerms {
     pub(crate) has_writer: bool,
     /// True unless the channel overwrites edits.
     pub(crate) takes_edits: bool,
+    /// True if no push can overwrite an order.
+    pub(crate) sets_atomically: bool,
     /// See [`State::late_by`](crate::State::late_by).
     pub(crate) late_by: Option<Millis>,
 }

@@ -61,6 +61,7 @@ impl Listing {
             self.since_request.add(units.min(self.since_request.sold));
             return;
         }
+        let explained = self.explained_quantity();
         let unseen = (units - self.open.sold).min(self.unseen.units).max(0);
         self.leeway.take(-unseen);
         let left = self.unseen.units + self.open.sold - units;
@@ -70,6 +71,11 @@ impl Listing {
         self.unmask(units, self.unseen.units, now);
         if self.shown.is_some() {
             self.unexplained.find(left.min(0), now, terms.patience);
+        }
+        if let Some((old, new)) =
+            explained.zip(self.explained_quantity()).filter(|_| terms.takes_edits)
+        {
+            self.note_unaccounted(new - old - units, now);
         }
     }
 }

@@ -564,6 +564,7 @@ impl State {
             let place = place_of(channel, name);
             let edit = self.change_listing(&place, |listing| listing.wake(now));
             self.note_drift(work, &place, edit.unwrap_or_default());
+            self.check_balance(work, &place, now.saturating_sub(limits::UNEXPLAINED_KEEP_MS));
             work.touch(&place.1, None);
         }
     }

@@ -314,7 +314,11 @@ impl State {
             // One change for both, because each unpacks the listing and packs it again.
             let rest = self.change_listing(place, |listing| {
                 let timing = timing.filter(|_| !listing.uncounted);
-                let read_since = timing.map_or(0, |timing| listing.note_order(timing, now));
+                let read_since = timing.map_or(0, |timing| listing.note_order(timing, units, now));
+                if is_in_doubt && timing.is_some() {
+                    // The shop may take these units off, although they are no open sale.
+                    listing.tolerate(-units, now);
+                }
                 if is_paced {
                     listing.pace.sold = listing.pace.sold.saturating_add(sold(booking));
                 }

@@ -224,11 +224,15 @@ impl State {
         let known = self.data.channels.get(channel);
         let known = known.filter(|known| known.definition.pushes && !known.is_before(occurred));
         let Some(lag) = known.and_then(|known| self.late_by(known)) else { return };
+        let takes_edits = self.data.edit_mode(channel) != EditMode::Overwrite;
         for (place, units) in self.moved_by(channel, booking) {
             let drift = self.data.drifts.known.get(&place).copied();
             let drift = drift.filter(|drift| occurred < drift.since);
             let explains = self.change_listing(&place, |listing| {
                 listing.may_have_moved(units, lag, work.stamp);
+                if takes_edits {
+                    listing.tolerate(-units, work.stamp.now);
+                }
                 drift.is_some_and(|drift| listing.excuse(drift.units))
             });
             if explains == Some(true) {
@@ -266,6 +270,8 @@ impl State {
                     && (!(0..DRIFT_MIN).contains(&units) || listing.leeway.is_of_order(units))
                 {
                     self.judge_edit(work, place, &listing, edit.doubted(Some(EditDoubt::Orders)));
+                } else if self.data.edit_mode(key.channel()) != EditMode::Overwrite {
+                    self.change_listing(place, |of| of.note_unaccounted(units, work.stamp.now));
                 }
                 return;
             }
@@ -305,6 +311,7 @@ impl State {
         let kept = known
             .as_deref()
             .map_or(0, |of| if is_set_back { of.kept_beside(edit) } else { of.units });
+        let repeated = known.as_deref().map_or(0, |of| of.units - kept);
         let units = (kept + size).clamp(-LEVEL_MAX, LEVEL_MAX);
         let withheld = if withholds || was_withheld > 0 { was_withheld - size } else { 0 };
         let edits = DriftEdits {
@@ -321,6 +328,12 @@ impl State {
             self.data.drifts.store(place, Drift { number: 0, units, since: work.stamp.now, edits });
             let event = NoticeEvent::Drift { channel: place.0.channel().to_string(), units: size };
             work.noted.push((place.1.to_string(), event));
+        }
+        if edit.marks.doubt == Some(EditDoubt::Orders) {
+            // Among orders, two parts of one edit can look like a repetition.
+            self.change_listing(place, |listing| {
+                listing.note_unaccounted(repeated, work.stamp.now)
+            });
         }
         self.note_withheld(work, place, was_withheld);
     }

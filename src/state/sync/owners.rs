@@ -316,6 +316,9 @@ impl State {
             self.note_drift(work, &place, edit);
             work.touch(&place.1, None);
         }
+        for place in &waiting {
+            self.check_balance(work, place, through);
+        }
     }
 }
 

@@ -168,6 +168,10 @@ impl State {
         let balance = |listing: &mut Listing, read: i64, pushed: Option<i64>| {
             if terms.late_by.is_some() && !terms.is_first {
                 let absorbed = listing.balance(&before, pushed, intent, stamp.now);
+                if terms.takes_edits {
+                    listing.note_read(absorbed, terms, stamp.now);
+                }
+                let absorbed = absorbed.unwrap_or(0);
                 unseen.set(Some(listing.mark_edits(&before, read, absorbed, stamp.now)));
             }
         };
@@ -268,6 +272,7 @@ impl State {
             has_writer: channel.second_writer.is_at_work(self.data.now),
             takes_edits: channel.definition.edit_mode() != EditMode::Overwrite
                 && !listing.uncounted,
+            sets_atomically: channel.definition.capabilities().sets_atomically,
             late_by: self.late_by(channel),
         }
     }

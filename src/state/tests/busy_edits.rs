@@ -1,4 +1,5 @@
-//! Promise: an edit of a listing that sells every few seconds is recorded exactly, or a person is asked, with few exceptions.
+//! Promise: an edit of a listing that sells every few seconds is recorded exactly, or a person is asked. Only a shop that cannot
+//! compare and set has exceptions.
 //!
 //! The shop is a model in steps of 100 ms. Sales and cancellations fall between the reading and the writing of pushes, and their
 //! webhooks are late or lost.
@@ -187,11 +188,13 @@ struct Outcomes {
     questions: u32,
 }
 
-fn play(kind: &str, pace: Pace, seeds: std::ops::Range<u8>) -> Outcomes {
+fn play(kind: &str, pace: Pace, edits: bool, seeds: std::ops::Range<u8>) -> Outcomes {
     let mut outcomes = Outcomes::default();
     for seed in seeds {
         let mut shop = BusyShop::new(kind, seed);
-        let mut edit_at = Some(shop.node.now + 10 * SECOND_MS);
+        // The first reading has nothing to compare with, so no order may cross it.
+        (0..20).for_each(|_| shop.step(STEP_MS));
+        let mut edit_at = edits.then_some(shop.node.now + 10 * SECOND_MS);
         for _ in 0..MINUTE_MS / STEP_MS {
             shop.step(STEP_MS);
             shop.trade(pace);
@@ -220,24 +223,35 @@ fn play(kind: &str, pace: Pace, seeds: std::ops::Range<u8>) -> Outcomes {
     outcomes
 }
 
-// Orders around an edit changed its recorded size by one or two units, and nobody was told. Some runs stay ambiguous: see the
-// limits in docs/channels/edits.md, whose figures this test prints.
+// A request for a count without any edit would teach the merchant to ignore them.
+#[test]
+fn sales_alone_change_no_stock_and_ask_nothing() {
+    for kind in ["shopify", "woocommerce"] {
+        let outcomes = play(kind, Pace { sales: 50, cancellations: 5 }, false, 0..60);
+        let Outcomes { silently_wrong, counts, questions, .. } = outcomes;
+        assert_eq!((silently_wrong, counts, questions), (vec![], 0, 0), "{kind}");
+    }
+}
+
+// Orders around an edit changed its recorded size by one or two units, and nobody was told. In WooCommerce some runs stay
+// ambiguous: see the limits in docs/channels/edits.md, whose figures this test prints.
 #[test]
 fn an_edit_among_sales_is_exact_or_asks_for_a_count() {
     let mut missed = Vec::new();
-    for (kind, sales, cancellations, wrong_max, asked_max) in [
-        ("shopify", 10, 0, 0, 10),
-        ("shopify", 10, 1, 1, 20),
-        ("shopify", 50, 5, 47, 90),
-        ("woocommerce", 10, 0, 0, 35),
-        ("woocommerce", 10, 1, 1, 35),
-        ("woocommerce", 50, 5, 20, 220),
+    for (kind, sales, cancellations, wrong_max, needless_max, questions_max) in [
+        ("shopify", 10, 0, 0, 0, 5),
+        ("shopify", 10, 1, 0, 0, 20),
+        ("shopify", 50, 5, 0, 0, 70),
+        ("woocommerce", 10, 0, 1, 25, 5),
+        ("woocommerce", 10, 1, 1, 25, 10),
+        ("woocommerce", 50, 5, 13, 75, 70),
     ] {
         let pace = Pace { sales, cancellations };
-        let outcomes = play(kind, pace, 0..200);
+        let outcomes = play(kind, pace, true, 0..200);
         println!("{kind}, {pace:?}: {outcomes:?}");
         if outcomes.silently_wrong.len() > wrong_max
-            || outcomes.counts + outcomes.questions > asked_max
+            || outcomes.counts - outcomes.needed_counts > needless_max
+            || outcomes.questions > questions_max
         {
             missed.push((kind, pace));
         }

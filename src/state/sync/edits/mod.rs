@@ -193,10 +193,9 @@ impl State {
         if let Some(trace) = edit.trace() {
             self.trace(place, trace);
         }
-        if edit.marks.is_inexact {
-            for location in self.data.sources_at(place, listing).to_vec() {
-                self.ask_for_count(work, &place.1, &location);
-            }
+        let judged = |of: &mut Listing| of.note_judged(edit.marks.masked, edit.found_at, now);
+        if self.change_listing(place, judged) == Some(true) || edit.marks.is_inexact {
+            self.doubt_size(work, place, edit.found_at);
         }
         let is_accepted = mode == EditMode::Accept && edit.marks.doubt.is_none();
         if is_accepted && self.accept_edit(work, place, edit) {
@@ -209,6 +208,28 @@ impl State {
         let is_emptied =
             known.is_some_and(|of| of.second_writer.fell_within(of.patience_ms(), now));
         self.list_drift(work, place, edit, is_large && !is_emptied);
+    }
+
+    /// Asks for a count because an edit that was found at a time may have another size, unless a later count stands.
+    fn doubt_size(&mut self, work: &mut Work, place: &Place, found_at: Millis) {
+        let Some(listing) = self.data.listing_at(place) else { return };
+        for location in self.data.sources_at(place, &listing).to_vec() {
+            if !self.data.is_counted_between(&place.1, &location, [found_at, self.data.now]) {
+                self.ask_for_count(work, &place.1, &location);
+            }
+        }
+    }
+
+    /// Checks the sizes of a listing's edits, now that its channel has listed all orders up to a time.
+    pub(crate) fn check_balance(&mut self, work: &mut Work, place: &Place, through: Millis) {
+        if self.data.listing_at(place).is_none_or(|of| of.edit_balance.is_none()) {
+            return;
+        }
+        let now = self.data.now;
+        if let Some(Some(edited_at)) = self.change_listing(place, |of| of.end_balance(through, now))
+        {
+            self.doubt_size(work, place, edited_at);
+        }
     }
 
     /// Relates the open units of an order to the edits of its listing.
