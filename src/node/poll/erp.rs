@@ -104,11 +104,8 @@ fn change_of(data: &Data, channel: &str, kit: &Kit) -> Option<(String, Result<Pa
         }
         Ok(sums.into_iter().collect::<Parts>())
     });
-    let is_kit = data.kits.components(&sku).is_some();
     match &parts {
         Ok(parts) if parts.is_empty() || *parts == data.kits.parts(&sku) => None,
-        // A person has given it components.
-        Err(_) if is_kit => None,
         _ => Some((sku, parts)),
     }
 }
@@ -176,5 +173,27 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         }
         tracing::info!(channel = self.channel.name, sku, "a kit has the components of its bill");
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use state::{Stamp, State};
+
+    use super::*;
+
+    // A bill that changed from 1 to 2.5 kg left the old components in place, and nobody was told.
+    #[test]
+    fn a_kit_with_components_is_named_if_its_bill_cannot_be_taken_over() {
+        let mut state = State::default();
+        let kit = Some(vec![("SUGAR".into(), 1)]);
+        for (index, sku, components) in [(1, "SUGAR", None), (2, "SET", kit)] {
+            let settings = SkuSettings { components, ..SkuSettings::default() };
+            state.apply(Stamp { index, now: 1 }, Command::Map { sku: sku.into(), settings });
+        }
+        assert!(state.data().kits.components("SET").is_some());
+        let product = Product { listing: "1".into(), sku: Some("SET".into()) };
+        let kit = Kit { product, parts: Err("2.5 is no whole number".into()) };
+        assert!(matches!(change_of(state.data(), "erp", &kit), Some((_, Err(_)))));
     }
 }
