@@ -169,7 +169,7 @@ pub(super) fn one_sided(found: &mut Findings, data: &Data, ranks: &[u64]) {
     for (place, order) in orders.filter(|(place, _)| data.channels.contains_key(place.0.as_str())) {
         let ((channel, id), order) = (place, order.get());
         let erp = order.same_sale.iter().find(|(of, _)| data.shows_on_hand(of));
-        let Some((OneSidedUnits { event, units, is_copied }, (erp, _))) =
+        let Some((OneSidedUnits { event, units, is_copied }, (erp, in_erp))) =
             order.one_sided().zip(erp)
         else {
             continue;
@@ -182,8 +182,11 @@ pub(super) fn one_sided(found: &mut Findings, data: &Data, ranks: &[u64]) {
             OneSided::CancelledInShop => Condition::cancelled_in_shop,
             OneSided::CancelledInErp => Condition::cancelled_in_erp,
         };
-        let condition =
-            condition(order_name(data, channel, id), named(erp), units, products(data, &order));
+        // The shop's order may have other products by now than those that the ERP has too many of.
+        let in_erp = data.orders.get(&(erp.clone(), in_erp.clone())).map(state::Packed::get);
+        let goods = in_erp.filter(|_| event == OneSided::CancelledInShop);
+        let goods = products(data, goods.as_ref().unwrap_or(&order));
+        let condition = condition(order_name(data, channel, id), named(erp), units, goods);
         found.add(condition.order(channel, id).keyed(key(place)).since(order.touched));
     }
 }

@@ -186,16 +186,22 @@ impl Episode<'_> {
         let (mut orders, mut units) = (Vec::new(), self.units);
         // The units that other sales took below 0, and whether any was a backorder.
         let (mut oversold, mut has_backorders) = (0, false);
+        let mut newer = None;
         for line in history.of_sku(self.sku, self.ended).take(COVERED_LINES_MAX) {
             let (index, movement, _) = line?;
             if index < self.began {
                 break;
             }
-            if movement.location != self.location || movement.available >= 0 {
+            if movement.location != self.location {
+                continue;
+            }
+            // Units that pass from an order to its copy are committed twice within one command.
+            let ends_command = newer.replace(index) != Some(index);
+            if movement.available >= 0 {
                 continue;
             }
             // Pre-orders took it below zero before the shortfall began.
-            if data.preorders(self.sku).is_none() {
+            if ends_command && data.preorders(self.sku).is_none() {
                 units = units.max(-movement.available);
             }
             if movement.kind == MovementKind::Sale {

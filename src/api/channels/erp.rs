@@ -50,7 +50,7 @@ pub(crate) fn cause(level: &Level, compared: &Comparison) -> String {
         DifferenceCause::OnlyInLedger(units) => format!(
             "the ERP lacks movements of other channels or of the ledger, {units:+} in all: book them there, or count there"
         ),
-        DifferenceCause::Unknown if compared.units > 0 => {
+        DifferenceCause::Unknown if compared.on_hand > level.on_hand => {
             "the ERP has more units, and no recorded movement explains them: count there. If it has an open delivery \
              whose goods have left, validate that first"
                 .into()

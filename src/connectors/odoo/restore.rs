@@ -7,8 +7,7 @@ use serde_json::{Value, json};
 use state::erp::{RecordMark, RecordMarks};
 use state::limits::SECOND_MS;
 
-use super::Odoo;
-use super::records::records;
+use super::{Odoo, parser};
 use crate::api::ApiError;
 
 const MOVE: &str = "stock.move";
@@ -54,12 +53,7 @@ impl Odoo {
     async fn first(&self, model: &str, domain: Value, order: &str) -> Result<RecordMark, ApiError> {
         let asked =
             json!({ "domain": domain, "fields": ["create_date"], "order": order, "limit": 1 });
-        let found = records(&self.search(model, &asked).await?)?;
-        let mark = |record: &Value| {
-            let created = channels::time::utc(record.get("create_date")?.as_str()?).ok()?;
-            Some(RecordMark { id: record.get("id")?.as_u64()?, created })
-        };
-        Ok(found.first().and_then(mark).unwrap_or_default())
+        parser::poll::mark(&self.search(model, &asked).await?).map_err(ApiError::Unreadable)
     }
 }
 

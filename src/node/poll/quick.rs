@@ -183,7 +183,9 @@ impl QuickPolls {
             _ if path == WebhookPath::Doubtful && self.while_doubtful.is_some() => {
                 (self.while_doubtful, "webhooks may go to a lost node")
             }
-            (None, Punctuality::Late) => (None, "webhooks are late: set poll.quick to poll sooner"),
+            (None, Punctuality::Late) if !self.has_polls_only => {
+                (None, "webhooks are late: set poll.quick to poll sooner")
+            }
             (None, _) => (None, "poll.every"),
             (interval, _) if self.has_polls_only => (interval, "it has no webhooks"),
             (interval, _) if delay == WebhookDelay::Unmeasured => (interval, "poll.quick"),

@@ -48,7 +48,7 @@ pub struct ErpDatabase {
     pub stage: DatabaseStage,
 }
 
-/// How far the ledger follows an ERP's database.
+/// The stage of an ERP's database, from a restore to the end of its resync.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DatabaseStage {
     /// Nothing says that it was restored.

@@ -237,13 +237,19 @@ impl State {
         }
     }
 
-    /// Ends the reservation of a movement that an ERP has made, and that was just booked.
-    pub(crate) fn end_reservation_of(&mut self, work: &mut Work, id: &str, booking: &Booking<'_>) {
+    /// Follows a movement that an ERP has made, and that was just booked. Units that leave end their reservation. Units that
+    /// arrive go to the reservations that lacked them.
+    pub(crate) fn follow_reserved(&mut self, work: &mut Work, id: &str, booking: &Booking<'_>) {
         let Booking { sku, location, quantity, .. } = *booking;
         let left = booking.kind.on_hand_sign().map_or(0, |sign| -sign * quantity);
-        let Some(level) = self.data.level(sku, location).filter(|_| left > 0) else { return };
+        let Some(level) = self.data.level(sku, location).filter(|_| left != 0) else { return };
         let own = level.erp.as_deref().filter(|erp| booking.channel == Some(erp.channel.as_str()));
         let Some(mut next) = own.cloned() else { return };
+        let channel = next.channel.clone();
+        if left < 0 {
+            next.blocked = next.blocked.max(next.free.taken().min(level.on_hand));
+            return self.block(work, &channel, (sku, location), Some(next));
+        }
         let mut ended = 0;
         if let Some(reservation) = next.free.reservations.iter_mut().find(|one| one.id == id) {
             ended = reservation.units.min(left);
@@ -252,7 +258,6 @@ impl State {
         // Blocked units may have left otherwise, as when an expired lot is scrapped. They are no shortfall.
         let released = ended.max((-level.available()).min(left)).min(next.blocked);
         (next.blocked, next.excess) = (next.blocked - released, (next.excess - released).max(0));
-        let channel = next.channel.clone();
         if released > ended {
             self.ask_for_poll(&channel, work.stamp.now);
         }

@@ -97,7 +97,7 @@ pub struct ErpChannel {
     pub opening: Option<Millis>,
     /// When a person said that the ledger is right about all differences. Polls end their disputes.
     pub overruled: Millis,
-    /// Whether its ids still mean the records that the ledger knows.
+    /// The marks by which a restore is noticed, and the progress of a resync.
     #[serde(with = "formats::since_4")]
     pub database: ErpDatabase,
 }

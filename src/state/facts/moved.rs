@@ -108,7 +108,7 @@ impl State {
             return Err(refusal.reason().into());
         }
         self.hear(&booking);
-        self.end_reservation_of(work, &moved.id, &booking);
+        self.follow_reserved(work, &moved.id, &booking);
         self.note_told(work, cause.channel, &moved.id, true);
         Ok(())
     }

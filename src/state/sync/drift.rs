@@ -332,7 +332,7 @@ impl State {
         if edit.marks.doubt == Some(EditDoubt::Orders) {
             // Among orders, two parts of one edit can look like a repetition.
             self.change_listing(place, |listing| {
-                listing.note_unaccounted(repeated, work.stamp.now)
+                listing.note_unaccounted(repeated, work.stamp.now);
             });
         }
         self.note_withheld(work, place, was_withheld);

@@ -106,6 +106,14 @@ fn a_shipment_that_the_erp_lacks_is_deducted_once() {
     erp.poll("MUG*20 free=17").poll("MUG*20 free=17").has(17, 17);
 }
 
+// Until the next poll, all of a receipt was on sale, although the ERP had reserved more units than the ledger had.
+#[test]
+fn a_receipt_first_fills_the_reservations() {
+    let mut erp = Warehouse::new();
+    erp.play("sale MUG 5").play("fulfilment MUG 5");
+    erp.poll("MUG*20 free=0 held:M1=OUT1*20").has(15, 0).moved("M2", "receipt", 7, "").has(22, 2);
+}
+
 #[test]
 fn a_surplus_of_the_ledger_is_off_sale_until_a_person_decides() {
     let mut erp = Warehouse::new();

@@ -209,6 +209,7 @@ fn odoo(input: &[u8]) {
     });
     let page = |records| Ok(RecordsPage { records, ..RecordsPage::default() });
     twice(&body, |_| odoo::parser::poll::moves(first, second, &settings), sound::page);
+    twice(first, odoo::parser::poll::mark, |mark, _| assert!(mark.id > 0 || mark.created == 0));
     let lists = odoo::parser::stock::StockLists {
         quants: first,
         products: second,

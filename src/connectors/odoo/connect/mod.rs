@@ -44,7 +44,7 @@ pub(crate) const GUIDE: KindGuide = KindGuide {
                     value: "false",
                     word: "connector",
                     text: "A connector copies them, with addresses and prices, or Odoo does not get them. stockraft \
-                           writes nothing to Odoo. Switch the connector's stock export off.",
+                           writes no stock or orders. Switch the connector's stock export off.",
                 },
                 KeyChoice {
                     value: "true",

@@ -4,7 +4,7 @@ use channels::poll::{PolledRecord, RecordsPage};
 use channels::{Understood, json, time};
 use serde_json::{Value, json};
 use state::command::{Fact, StockMove};
-use state::erp::ErpFact;
+use state::erp::{ErpFact, RecordMark};
 
 use super::{
     MOVE_ID, MoveSettings, Picked, code, exact_units, has_fraction, id, is_told_by_order, many2one,
@@ -65,6 +65,16 @@ pub(super) fn polled(
 pub(super) fn newest_ms<'a>(records: impl IntoIterator<Item = &'a Value>) -> Option<u64> {
     let written = |record| time::utc(text(record, "write_date")?).ok();
     records.into_iter().filter_map(written).max()
+}
+
+/// The mark of the first record of a list. A list without a dated record has the default one.
+pub fn mark(body: &[u8]) -> Result<RecordMark, String> {
+    let records: Vec<Value> = json::read(body)?;
+    let mark = |record: &Value| {
+        let created = time::utc(text(record, "create_date")?).ok()?;
+        Some(RecordMark { id: id(record).ok().filter(|id| *id > 0)?, created })
+    };
+    Ok(records.first().and_then(mark).unwrap_or_default())
 }
 
 /// The facts of a move, preceded by the product's SKU if the product's name contains it.
