@@ -176,6 +176,8 @@ pub struct PollSpec {
     pub lists_at_once: bool,
     /// The time between its polls of changed products, unless `poll.products` is set; `None` if it cannot list them.
     pub products: Option<Duration>,
+    /// The age that its catalogue may have when it arrives. The first poll of changed products covers that time too.
+    pub catalogue_age_max: Duration,
     /// True if the quantities on its catalogue's pages are current. For a listing at one place, such a quantity is that of
     /// [`read`](crate::QuantityApi::read) less the units that are set aside. Only one of the two may go below 0.
     pub lists_current_quantities: bool,

@@ -56,6 +56,7 @@ static SPEC: KindSpec = KindSpec {
         quick: QuickPolling::Never,
         lists_at_once: false,
         products: Some(Duration::from_secs(60)),
+        catalogue_age_max: Duration::from_secs(6 * 3_600),
         lists_current_quantities: false,
         calls_per_day: None,
         rests_after_look_up: false,

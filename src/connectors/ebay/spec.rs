@@ -56,6 +56,7 @@ static SPEC: KindSpec = KindSpec {
         lists_at_once: false,
         // 288 of the 5,000 calls that the Trading API allows in a day.
         products: Some(Duration::from_secs(300)),
+        catalogue_age_max: Duration::ZERO,
         lists_current_quantities: true,
         calls_per_day: Some(5_000),
         rests_after_look_up: false,

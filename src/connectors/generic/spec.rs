@@ -1,5 +1,7 @@
 //! The keys, checks and capabilities of the kind `generic`.
 
+use std::time::Duration;
+
 use channels::signature::Scheme;
 
 use super::quantities::AdapterClient;
@@ -49,6 +51,7 @@ static SPEC: KindSpec = KindSpec {
         quick: QuickPolling::WithoutWebhooks,
         lists_at_once: false,
         products: None,
+        catalogue_age_max: Duration::ZERO,
         lists_current_quantities: false,
         calls_per_day: None,
         rests_after_look_up: false,

@@ -51,6 +51,7 @@ static SPEC: KindSpec = KindSpec {
         quick: QuickPolling::WithoutWebhooks,
         lists_at_once: false,
         products: Some(Duration::from_secs(20)),
+        catalogue_age_max: Duration::ZERO,
         lists_current_quantities: false,
         calls_per_day: None,
         rests_after_look_up: false,

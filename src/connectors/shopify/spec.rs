@@ -59,6 +59,7 @@ static SPEC: KindSpec = KindSpec {
         quick: QuickPolling::Every(Duration::from_secs(10)),
         lists_at_once: false,
         products: Some(Duration::from_secs(20)),
+        catalogue_age_max: Duration::ZERO,
         lists_current_quantities: true,
         calls_per_day: None,
         rests_after_look_up: false,

@@ -50,6 +50,7 @@ static SPEC: KindSpec = KindSpec {
         quick: QuickPolling::Every(Duration::from_secs(30)),
         lists_at_once: false,
         products: None,
+        catalogue_age_max: Duration::ZERO,
         lists_current_quantities: false,
         calls_per_day: None,
         rests_after_look_up: false,

@@ -52,6 +52,7 @@ static SPEC: KindSpec = KindSpec {
         quick: QuickPolling::Every(Duration::from_secs(2)),
         lists_at_once: true,
         products: Some(Duration::from_secs(20)),
+        catalogue_age_max: Duration::ZERO,
         lists_current_quantities: true,
         calls_per_day: None,
         // Each push to a variation comes back as a webhook that asks for its product.

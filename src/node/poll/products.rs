@@ -260,6 +260,10 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let now = (self.clock)();
         if polls.is_wide(now) {
             let since = polls.wide_until.max(known_until(known)).min(now);
+            let is_first = known.polled == 0 && polls.wide_until == 0;
+            let age =
+                if is_first { self.channel.kind.polls.catalogue_age_max } else { Duration::ZERO };
+            let since = since.saturating_sub(u64::try_from(age.as_millis()).unwrap_or(0));
             return PollRound::new(since, self.channel.poll.overlap.0, now);
         }
         let since = polls.read_until.saturating_sub(polls.behind_ms);

@@ -128,6 +128,14 @@ async fn a_wide_poll_finds_a_change_that_is_listed_late() {
     assert!(world.look(|state| state.data().catalogues.of("shop").polled) > BEGAN + 600_000);
 }
 
+// A listing that changed after Amazon had made its report was in neither the report nor a poll.
+#[tokio::test(start_paused = true)]
+async fn the_first_poll_covers_the_age_of_a_report() {
+    let world = World::with_catalogue("amazon", 3_600_000).await;
+    world.save("changed", 1);
+    assert!(world.lists_after("changed", 2 * MINUTE).await);
+}
+
 // The pauses of a reading grew to an hour.
 #[tokio::test(start_paused = true)]
 async fn products_are_read_a_minute_after_an_outage() {
