@@ -18,7 +18,7 @@ const TRIES_MAX: u32 = 4;
 #[async_trait]
 pub trait ManagedStock: Send + Sync {
     /// All places where the seller may have such stock.
-    async fn places(&self) -> Result<Vec<ManagedPlace>, ApiError>;
+    async fn places(&self) -> ManagedPlaces;
 
     /// All levels of a place, or those of one listing. The whole list may leave out a listing that exists.
     async fn levels(
@@ -29,6 +29,15 @@ pub trait ManagedStock: Send + Sync {
 
     /// The permission that these calls need, as advice.
     fn permission(&self) -> &'static str;
+}
+
+/// The places of a seller, as far as they can be listed.
+#[derive(Debug)]
+pub struct ManagedPlaces {
+    /// The known ones.
+    pub places: Vec<ManagedPlace>,
+    /// Set if there may be others.
+    pub failure: Option<ApiError>,
 }
 
 /// A place that the seller does not run.

@@ -55,7 +55,7 @@ pub struct LocationDetails {
     /// When a read-only location was last read.
     #[schema(example = "2026-11-20T10:00:02.120Z")]
     pub read_at: Option<String>,
-    /// True if that was more than an hour ago. Its units are then not offered.
+    /// True if that was more than an hour ago, or if a supplier's feed is overdue. Its units are then not offered.
     pub outdated: bool,
     /// The listings that have units there, and are linked to no SKU that can have stock.
     pub unlinked_listings: u64,

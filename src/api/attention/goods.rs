@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use state::Data;
 use state::changes::StockFeed;
-use state::limits::MIRROR_OUTDATED_MS;
 
 use super::findings::Findings;
 use super::items::{named, product};
@@ -21,15 +20,13 @@ pub(super) fn list(found: &mut Findings, data: &Data) {
     }
     unfinished_changes(found, data);
     levels(found, data);
-    for (location, mirror) in data.location_kinds.mirrors.iter().filter(|(_, of)| of.is_outdated) {
+    let outdated = data.location_kinds.names().filter(|at| data.is_outdated_location(at));
+    for location in outdated.collect::<BTreeSet<_>>() {
         let shops: Vec<_> = data.shops_at(location).map(String::as_str).collect();
         if !shops.is_empty() {
             let condition = Condition::location_outdated(named(location), shops.join(", "));
             found.add(
-                condition
-                    .keyed(location)
-                    .location(location)
-                    .since(mirror.read_at + MIRROR_OUTDATED_MS),
+                condition.keyed(location).location(location).since(data.outdates_at(location)),
             );
         }
     }

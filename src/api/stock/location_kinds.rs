@@ -76,7 +76,7 @@ pub(crate) async fn list(
                 shops: data.shops_at(&location).cloned().collect(),
                 available: Some(available).filter(|_| !brief),
                 read_at: mirror.map(|mirror| rfc3339(mirror.read_at)),
-                outdated: data.is_outdated_mirror(&location),
+                outdated: data.is_outdated_location(&location),
                 unlinked_listings: mirror.map_or(0, |mirror| mirror.unlinked),
                 location,
             }

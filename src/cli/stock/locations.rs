@@ -8,7 +8,9 @@ use crate::cli::{CommandError, NodeAddress, one_of};
 use client::ApiCall;
 use model::OpenEnum;
 use model::cluster::Confirmation;
-use model::locations::{LocationChoice, LocationDetails, LocationEdit};
+use model::locations::{
+    LocationChoice, LocationDetails, LocationEdit, LocationType, LocationsQuery,
+};
 use model::page::ListPage;
 use model::stock::StockDetails;
 
@@ -82,4 +84,13 @@ pub(super) fn of_sku(stock: &StockDetails) -> Rows {
     });
     let header = headings(&["location", "kind", "for_sale", "on_hand", "available"]);
     [Vec::new(), header].into_iter().chain(rows).collect()
+}
+
+/// Returns true if a person has given a location its kind, or another system manages it.
+pub(super) async fn has_kind(target: &NodeAddress, location: &str) -> bool {
+    let call = ApiCall::get(&["v1", "location-kinds"]).query(&LocationsQuery { brief: true });
+    ask::<ListPage<LocationDetails>>(target, call).await.is_ok_and(|all| {
+        let mut same = all.items.iter().filter(|of| of.location == location);
+        same.any(|of| of.is_set || of.role.kind == LocationType::Managed)
+    })
 }

@@ -406,7 +406,10 @@ async fn warn_of_unknown_location(target: &NodeAddress, location: &String) {
         return;
     };
     let known: Vec<String> = answer.locations.iter().map(cell).collect();
-    if !known.is_empty() && !known.contains(location) {
+    if !known.is_empty()
+        && !known.contains(location)
+        && !locations::has_kind(target, location).await
+    {
         let known = known.join(", ");
         say_error(&format!("{location:?} is none of the configured locations: {known}"));
     }
@@ -469,7 +472,7 @@ fn with_blocked(stock: &Answer<StockDetails>) -> Rows {
 
 /// The same table, with the pace and the texts of each SKU. The name comes last, because it has spaces.
 fn described_levels(skus: &[Answer<StockDetails>]) -> Rows {
-    let texts = table!(skus, [sales_per_day, days_left, barcode, name]);
+    let texts = table!(skus, [sales_per_day, days_left, sellable, barcode, name]);
     levels(skus).into_iter().zip(texts).map(|(row, texts)| [row, texts].concat()).collect()
 }
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::export::{self, ExportedFormat};
-use crate::cli::ask::{ask_at_most, client, show_all};
+use crate::cli::ask::{ask_at_most, client};
 use crate::cli::output::{Rows, show, table};
 use crate::cli::{CommandError, NodeAddress, import};
 use client::{Answer, ApiCall};
@@ -45,8 +45,9 @@ pub(crate) async fn run(args: ReorderArgs) -> Result<(), CommandError> {
     }
     let query = ReorderQuery { days, time_zone, ..ReorderQuery::default() };
     let call = ApiCall::get(&["v1", "reorder"]).query(&query);
-    let Some(limit) = limit else { return show_all(&target, call, lines).await };
-    show(&target, &ask_at_most(&target, call, limit).await?, |page| lines(&page.items));
+    // The columns depend on all lines, so the list is not printed page by page.
+    let page = ask_at_most(&target, call, limit.unwrap_or(u64::MAX)).await?;
+    show(&target, &page, |page| lines(&page.items));
     Ok(())
 }
 

@@ -11,7 +11,7 @@ use channels::managed::ManagedLevel;
 use super::orders::AmazonOrders;
 use super::parser::fba::summaries;
 use crate::api::{ApiCall, ApiError};
-use crate::managed::{ManagedPlace, ManagedStock, all_pages};
+use crate::managed::{ManagedPlace, ManagedPlaces, ManagedStock, all_pages};
 
 const PATH: &str = "/fba/inventory/v1/summaries";
 /// Two calls a second are allowed.
@@ -38,11 +38,12 @@ fn place_of(marketplace: &str) -> String {
 
 #[async_trait]
 impl ManagedStock for AmazonOrders {
-    async fn places(&self) -> Result<Vec<ManagedPlace>, ApiError> {
+    async fn places(&self) -> ManagedPlaces {
         let mut names: Vec<_> = self.marketplaces.split(',').map(place_of).collect();
         names.sort();
         names.dedup();
-        Ok(names.into_iter().map(|name| ManagedPlace { name, is_used: false }).collect())
+        let places = names.into_iter().map(|name| ManagedPlace { name, is_used: false });
+        ManagedPlaces { places: places.collect(), failure: None }
     }
 
     async fn levels(
@@ -53,10 +54,8 @@ impl ManagedStock for AmazonOrders {
         let marketplaces: Vec<_> =
             self.marketplaces.split(',').filter(|id| place_of(id) == place).collect();
         let mut levels = Vec::new();
-        for (n, marketplace) in marketplaces.into_iter().enumerate() {
-            if n > 0 {
-                tokio::time::sleep(PAUSE).await;
-            }
+        for marketplace in marketplaces {
+            tokio::time::sleep(PAUSE).await;
             let page = |token: Option<String>| async move {
                 let call = || {
                     let call = ApiCall::get(PATH)

@@ -50,7 +50,7 @@ async fn seller(kind: &str, respond: fn(&FakeRequest) -> String) -> (Box<dyn Ord
 /// The places of a seller, each with its levels.
 async fn stock(source: &dyn OrderSource) -> Vec<String> {
     let (stock, mut found) = (source.managed_stock().unwrap(), Vec::new());
-    for place in stock.places().await.unwrap() {
+    for place in stock.places().await.places {
         let levels = stock.levels(&place.name, None).await.unwrap();
         let levels = levels.iter().map(|of| format!(" {}/{}*{}", of.listing, of.goods, of.free));
         found.push(format!("{}{}", place.name, levels.collect::<String>()));
@@ -66,7 +66,7 @@ async fn all_pages_are_read() {
         (0..101).for_each(|n| shop.set_warehoused(&format!("S {n}"), n));
         let source = channel(&shop_config(&shop, "http://127.0.0.1/webhooks/")).source().unwrap();
         let stock = source.managed_stock().unwrap();
-        assert_eq!(stock.places().await.unwrap()[0].name, place);
+        assert_eq!(stock.places().await.places[0].name, place);
         let levels = stock.levels(place, None).await.unwrap();
         assert_eq!(levels.iter().map(|level| level.free).sum::<i64>(), 5_050);
         let alone = stock.levels(place, Some("S 7")).await.unwrap();
@@ -99,7 +99,7 @@ async fn a_list_in_another_format_is_an_error() {
         })
         .await;
         let stock = source.managed_stock().unwrap();
-        let place = stock.places().await.unwrap().remove(0).name;
+        let place = stock.places().await.places.remove(0).name;
         assert!(matches!(stock.levels(&place, None).await, Err(ApiError::Unreadable(_))), "{kind}");
     }
 }

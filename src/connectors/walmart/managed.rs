@@ -10,7 +10,7 @@ use super::parser::managed;
 use super::places::{NodeRunner, ShipNode, ship_nodes};
 use super::quantities::INVENTORIES;
 use crate::api::{ApiCall, ApiError};
-use crate::managed::{ManagedPlace, ManagedStock, all_pages};
+use crate::managed::{ManagedPlace, ManagedPlaces, ManagedStock, all_pages};
 use crate::pushed::is_id;
 
 const WFS_INVENTORY: &str = "/v3/wfs/inventory";
@@ -22,18 +22,19 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 #[async_trait]
 impl ManagedStock for WalmartOrders {
-    async fn places(&self) -> Result<Vec<ManagedPlace>, ApiError> {
-        let nodes = match ship_nodes(&self.seller).await {
-            // A key that may not read the seller's settings can still read WFS.
-            Err(error) if !error.passes() => Vec::new(),
-            nodes => nodes?,
+    async fn places(&self) -> ManagedPlaces {
+        // A key that may not read the seller's settings can still read WFS.
+        let (nodes, failure) = match ship_nodes(&self.seller).await {
+            Ok(nodes) => (nodes, None),
+            Err(error) => (Vec::new(), Some(error)),
         };
         let is_served = |node: &&ShipNode| node.runner == NodeRunner::ThirdParty;
         let served = nodes.iter().filter(is_served).map(|node| ManagedPlace {
             name: format!("{THIRD_PARTY}{}", node.place.id),
             is_used: node.place.is_active != Some(false),
         });
-        Ok(served.chain([ManagedPlace { name: WFS.into(), is_used: false }]).collect())
+        let places = served.chain([ManagedPlace { name: WFS.into(), is_used: false }]).collect();
+        ManagedPlaces { places, failure }
     }
 
     async fn levels(
@@ -75,6 +76,6 @@ impl ManagedStock for WalmartOrders {
     }
 
     fn permission(&self) -> &'static str {
-        "Let the key view inventory and fulfillment, at developer.walmart.com/generateKey"
+        "Let the key view inventory, fulfillment and shipping settings, at developer.walmart.com/generateKey"
     }
 }

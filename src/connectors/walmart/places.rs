@@ -17,7 +17,7 @@ const PATH: &str = "/v3/settings/shipping/shipnodes";
 /// How long the types of the ship nodes count as known.
 const KEEP: Duration = Duration::from_secs(3_600);
 
-/// Who runs a ship node.
+/// The operator of a ship node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum NodeRunner {
     Seller,
@@ -71,6 +71,8 @@ pub(super) struct NodeTypes {
     pub(super) foreign: BTreeSet<String>,
     /// True if the seller runs several. A call that names none then goes to the default one.
     pub(super) has_several: bool,
+    /// False if the types cannot be read. The seller may then have several nodes too.
+    pub(super) are_known: bool,
 }
 
 /// The types of the ship nodes, and when they were read.
@@ -89,6 +91,7 @@ impl KnownNodes {
                 NodeTypes {
                     foreign: foreign.map(|node| node.place.id.clone()).collect(),
                     has_several: nodes.iter().filter(|node| node.is_own()).count() > 1,
+                    are_known: true,
                 }
             }
             Err(

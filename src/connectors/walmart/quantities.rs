@@ -278,7 +278,8 @@ impl Stock {
             told: node.told(),
         });
         // The node that stocks it may not be the default one.
-        let node = node.filter(|_| types.has_several).map_or(name, |node| &node.name);
+        let node =
+            node.filter(|_| types.has_several || !types.are_known).map_or(name, |node| &node.name);
         Ok(NodeStock { read, node: node.into() })
     }
 }

@@ -170,6 +170,21 @@ async fn one_of_several_nodes_must_be_named() {
     assert_eq!(put.json()["quantity"]["amount"], 8);
 }
 
+// The quantity of a third party's node was read, and the default node was told it.
+#[tokio::test]
+async fn a_push_names_the_node_that_was_read_if_the_types_are_unknown() {
+    let fake = with_nodes("{}", |what, asked| match what {
+        "PUT /v3/inventory" => reply_with(200, asked.body.clone()),
+        _ => reply_with(
+            200,
+            r#"{"sku":"A","nodes":[{"shipNode":"3","availToSellQty":{"amount":3}}]}"#,
+        ),
+    })
+    .await;
+    client(&fake).set(&[row("A", 7)], "").await.unwrap();
+    assert_eq!(fake.asked().pop().unwrap().target, "/v3/inventory?sku=A&shipNode=3");
+}
+
 /// Runs a feed of these rows with this status and these items.
 async fn fed(
     status: &'static str,

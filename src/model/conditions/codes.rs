@@ -263,8 +263,8 @@ codes! {
         "No shop sells from the location {location}, which has {available:unit} of {products}.",
         "If its name is misspelt, book the units at the right location. Otherwise set its kind, or let a shop sell from it.";
     LocationOutdated = location_outdated(location, shops): FeedFailing, Warning, ListLocations,
-        "The stock at {location} was not read for an hour, so it is no longer offered in {shops}.",
-        "Check the channel that reports it. If that is removed for good, give the location another kind.";
+        "The quantities at {location} are too old, so they are no longer offered in {shops}.",
+        "Check the channel or the feed that reports them. If it is gone for good, stop selling from this location.";
 
     // Calls to a channel
     PollsFailing = polls_failing(channel, advice): ShopDown, Critical, OpenChannel,
@@ -488,8 +488,8 @@ codes! {
         "The bills of materials of {channel} cannot be read.",
         "Check the permissions of its user.";
     KitsDiffer = kits_differ(channel, kits): ShopWarning, Warning, OpenChannel,
-        "{channel} and the stock here disagree about {kits:kit}, so sales in other shops take the wrong stock.",
-        "Fix the kits there, or set their components here.";
+        "{channel} and the stock here disagree about {kits:kit}, so sales in other shops may take the wrong stock.",
+        "Fix the kits there. Or set their components here, and dismiss this.";
 
     // Faults that a node of another release reports without a known code
     OtherCallFault = other_call_fault(channel): ShopDown, Critical, OpenChannel,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use base::Backoff;
 use channels::managed::ManagedLevel;
 use connectors::api::ApiError;
-use connectors::managed::{ManagedPlace, ManagedStock};
+use connectors::managed::{ManagedPlace, ManagedPlaces, ManagedStock};
 use state::Data;
 use state::channel::connections::Stage;
 use state::command::Fact;
@@ -48,16 +48,29 @@ fn sku_of(data: &Data, channel: &str, listing: &str) -> Option<String> {
     Some(String::from(data.current_sku(&sku))).filter(|sku| data.can_mirror(sku))
 }
 
+/// Merges the levels that several marketplaces report of one listing. Some of them may not name its goods.
+fn once_per_listing(levels: &[ManagedLevel]) -> impl Iterator<Item = ManagedLevel> {
+    let mut merged = BTreeMap::new();
+    for level in levels {
+        let known = merged.entry(&level.listing).or_insert_with(|| level.clone());
+        known.free = known.free.max(level.free);
+        if known.goods == known.listing {
+            known.goods.clone_from(&level.goods);
+        }
+    }
+    merged.into_values()
+}
+
 /// The free units by SKU, and the number of listings that have units and no SKU. Goods that several marketplaces or
 /// listings repeat count once.
 fn by_sku(data: &Data, channel: &str, levels: &[ManagedLevel]) -> (BTreeMap<String, i64>, u64) {
     let (mut goods, mut unlinked) = (BTreeMap::<_, i64>::new(), BTreeSet::new());
-    for level in levels {
+    for level in once_per_listing(levels) {
         if let Some(sku) = sku_of(data, channel, &level.listing) {
-            let free = goods.entry((sku, &level.goods)).or_default();
+            let free = goods.entry((sku, level.goods)).or_default();
             *free = level.free.max(*free);
         } else if level.free > 0 {
-            unlinked.insert(&level.listing);
+            unlinked.insert(level.listing);
         }
     }
     let mut sums = BTreeMap::<String, i64>::new();
@@ -76,7 +89,7 @@ fn news(data: &Data, location: &str, free: &BTreeMap<String, i64>) -> Vec<Mirror
     let rows = data.stock.iter().filter_map(|(sku, _)| {
         let free = free.get(sku.as_str()).copied().unwrap_or(0);
         let is_listed = shops.iter().any(|shop| data.listed_on(shop, sku).next().is_some());
-        let is_news = data.mirror_difference(sku, location, free) != 0
+        let is_news = data.is_mirror_news(sku, location, free)
             || is_listed && !data.is_counted(sku, location);
         (is_news && data.can_mirror(sku)).then(|| MirroredLevel { sku: sku.to_string(), free })
     });
@@ -131,11 +144,12 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         stock: &dyn ManagedStock,
         stocked: &mut StockedListings,
     ) -> Result<(), PollPause> {
-        let places = match stock.places().await {
-            Err(error) => return if self.has_managed_stock() { Err(error.into()) } else { Ok(()) },
-            Ok(places) => places,
+        let ManagedPlaces { places, failure } = stock.places().await;
+        // Without the permission, a third party's stock would pass for the seller's own.
+        let matters = |error: &ApiError| {
+            matches!(error, ApiError::Unauthorised(_)) || self.has_managed_stock()
         };
-        let mut outcome = Ok(());
+        let mut outcome = failure.filter(matters).map_or(Ok(()), |error| Err(error.into()));
         for place in places {
             let listings = stocked.entry(place.name.clone()).or_default();
             let Err(why) = self.read_mirror(stock, &place, listings).await else { continue };
@@ -222,5 +236,19 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             missing.remove(&level.listing);
         }
         missing.into_iter().take(OMITTED_MAX).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // A country whose row had no FNSKU doubled the stock.
+    #[test]
+    fn a_listing_counts_once_whatever_its_rows_call_the_goods() {
+        let row = |(goods, free)| ManagedLevel::new(Some("MUG"), goods, Some(free));
+        let rows = [(None, 9), (Some("X1"), 10), (Some("X2"), 8)];
+        let rows: Vec<_> = rows.into_iter().filter_map(row).collect();
+        assert_eq!(once_per_listing(&rows).collect::<Vec<_>>(), row((Some("X1"), 10)).as_slice());
     }
 }

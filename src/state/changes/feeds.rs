@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::Changes;
 use crate::channel::connections::Sealed;
 use crate::limits::FEEDS_MAX;
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
 use crate::sync::owners::shortened;
@@ -74,6 +75,22 @@ pub struct StockFeed {
     /// The attempts since the last outcome.
     #[serde(with = "formats::since_4")]
     pub attempts: Option<FeedAttempts>,
+    /// When a file last confirmed its levels; 0 if none has since its settings were set.
+    #[serde(with = "formats::since_4")]
+    pub confirmed: Millis,
+    /// True once that is too long ago for a [supplier's stock](crate::locations).
+    #[serde(with = "formats::since_4")]
+    pub is_outdated: bool,
+}
+
+impl StockFeed {
+    /// When its levels are too old: after twice the time between two files.
+    pub(crate) fn outdates_at(&self) -> Option<Millis> {
+        let is_sound = self.fault.is_none() && self.digest.is_none();
+        // Release 0.3 noted only the last try.
+        let confirmed = self.tried.filter(|_| is_sound).unwrap_or(self.confirmed).max(self.since);
+        Some(confirmed.saturating_add(self.settings.every_ms?.saturating_mul(2)))
+    }
 }
 
 /// Attempts in a row to read one file that have no outcome: they still run, or their nodes have stopped.
@@ -148,6 +165,12 @@ impl Changes {
         })
     }
 
+    pub(crate) fn outdate_feed(&mut self, name: &str) {
+        if let Some(feed) = Arc::make_mut(&mut self.feeds).get_mut(name) {
+            feed.is_outdated = true;
+        }
+    }
+
     /// The file of a feed that waits for a person.
     #[must_use]
     pub fn held_file(&self, feed: &str) -> Option<&HeldFile> {
@@ -156,7 +179,26 @@ impl Changes {
 }
 
 impl State {
-    pub(super) fn feed_event(&mut self, work: &mut Work, name: String, event: FeedEvent) -> Reply {
+    pub(super) fn feed_event(&mut self, work: &mut Work, name: &str, event: FeedEvent) -> Reply {
+        let was_outdated = self.data.changes.feeds.get(name).is_some_and(|feed| feed.is_outdated);
+        let confirms = matches!(event, FeedEvent::Same | FeedEvent::Booked(_));
+        let reply = self.change_feed(work, name.into(), event);
+        let is_used = confirms && self.uses(Feature::Locations);
+        let feed = Arc::make_mut(&mut self.data.changes.feeds).get_mut(name);
+        let is_outdated = feed.is_some_and(|feed| {
+            // A repetition of a held or rejected file confirms nothing.
+            if is_used && feed.digest.is_none() {
+                (feed.confirmed, feed.is_outdated) = (work.stamp.now, false);
+            }
+            feed.is_outdated
+        });
+        if was_outdated && !is_outdated {
+            self.walk(work);
+        }
+        reply
+    }
+
+    fn change_feed(&mut self, work: &mut Work, name: String, event: FeedEvent) -> Reply {
         let (Changes { feeds, held: files, .. }, now) = (&mut self.data.changes, work.stamp.now);
         let feeds = Arc::make_mut(feeds);
         if let FeedEvent::Put(settings) = event {
@@ -173,6 +215,8 @@ impl State {
                 wrong_rows: None,
                 held,
                 attempts: None,
+                confirmed: 0,
+                is_outdated: false,
             };
             feeds.insert(name, feed);
             return Reply::Done;

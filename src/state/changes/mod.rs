@@ -363,7 +363,7 @@ impl State {
             ChangeStep::Begin(header) => Reply::Begun { change: self.begin(work, header) },
             ChangeStep::Piece { change, through, rows } => self.piece(work, change, through, rows),
             ChangeStep::Undo(change) => self.begin_undo(work, change),
-            ChangeStep::Feed(name, event) => self.feed_event(work, name, event),
+            ChangeStep::Feed(name, event) => self.feed_event(work, &name, event),
         }
     }
 

@@ -74,7 +74,8 @@ impl State {
         let sources = definition.sells_from.iter();
         let sources =
             sources.chain(definition.sells_from.is_empty().then_some(&definition.location));
-        if let Err(why) = self.data.check_for_sale(sources.filter(|_| !definition.shows_on_hand()))
+        if let Err(why) =
+            self.data.check_for_sale(name, sources.filter(|_| !definition.shows_on_hand()))
         {
             return Reply::Rejected(why);
         }
@@ -115,8 +116,9 @@ impl State {
         if let Err(why) = sums.values().try_for_each(|sum| crate::allocation::sums::check(sum)) {
             return Reply::Rejected(why);
         }
-        if let Err(why) =
-            self.data.check_for_sale(places.values().flatten().chain(sums.values().flatten()))
+        if let Err(why) = self
+            .data
+            .check_for_sale(channel, places.values().flatten().chain(sums.values().flatten()))
         {
             return Reply::Rejected(why);
         }

@@ -3,7 +3,9 @@
 //! The units that the service calls free become the units on hand. Orders of other shops commit units there as anywhere, and
 //! so stay deducted until they are shipped. Nothing tells whether the service has seen such an order already. So a reading
 //! never takes units that are committed: otherwise each last unit would look oversold, and its order would move to the shelf.
+//! If such an order is cancelled, its units do not return to sale.
 
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -26,6 +28,8 @@ pub struct Mirror {
     pub unlinked: u64,
     /// True once that reading is too old. Its units are then not offered.
     pub is_outdated: bool,
+    /// The free units by SKU, where the ledger keeps more on hand because they are committed.
+    pub fewer: BTreeMap<String, i64>,
 }
 
 /// The free units of a SKU at a mirror.
@@ -62,12 +66,6 @@ pub fn mirror_location(channel: &str, place: &str) -> String {
 }
 
 impl Data {
-    /// Returns true for a mirror whose last reading is too old.
-    #[must_use]
-    pub fn is_outdated_mirror(&self, location: &str) -> bool {
-        self.location_kinds.mirrors.get(location).is_some_and(|mirror| mirror.is_outdated)
-    }
-
     /// Returns true if a SKU can have a level at a mirror.
     #[must_use]
     pub fn can_mirror(&self, sku: &str) -> bool {
@@ -83,17 +81,19 @@ impl Data {
         free.clamp(0, QUANTITY_MAX).max(taken.min(level.on_hand)) - level.on_hand
     }
 
+    /// Returns true if a reading of a mirror differs from the last one, or from the ledger.
+    #[must_use]
+    pub fn is_mirror_news(&self, sku: &str, location: &str, free: i64) -> bool {
+        let fewer = self.location_kinds.mirrors.get(location).and_then(|of| of.fewer.get(sku));
+        self.mirror_difference(sku, location, free) != 0
+            || fewer.copied().unwrap_or_else(|| self.on_hand(sku, location)) != free
+    }
+
     /// Refuses a change of the units on hand at a mirror.
     pub fn check_writable(&self, location: &str) -> Result<(), String> {
         self.location_kinds.mirrors.get(location).map_or(Ok(()), |Mirror { channel, .. }| {
             Err(alloc::format!("{location:?} is read-only: {channel:?} reports its levels"))
         })
-    }
-
-    /// When the next mirror becomes outdated, and its location.
-    pub(crate) fn next_outdated(&self) -> Option<(Millis, &String)> {
-        let current = self.location_kinds.mirrors.iter().filter(|(_, of)| !of.is_outdated);
-        current.map(|(at, mirror)| (mirror.read_at + MIRROR_OUTDATED_MS, at)).min()
     }
 }
 
@@ -124,18 +124,15 @@ impl State {
         let was_outdated = known.is_some_and(|known| known.is_outdated);
         let is_outdated = read_at + MIRROR_OUTDATED_MS <= work.stamp.now;
         kinds.stated.remove(&location);
-        let mirror = Mirror { channel: channel.into(), read_at, unlinked, is_outdated };
+        let mut fewer =
+            kinds.mirrors.remove(&location).map(|known| known.fewer).unwrap_or_default();
+        fewer.retain(|sku, _| self.data.stock.get(sku.as_str()).is_some());
+        let mirror = Mirror { channel: channel.into(), read_at, unlinked, is_outdated, fewer };
         kinds.mirrors.insert(location.clone(), mirror);
         for MirroredLevel { sku, free } in rows {
             let sku = String::from(self.data.current_sku(sku));
             if self.data.can_mirror(&sku) {
-                let booking = Booking {
-                    channel: Some(channel),
-                    is_reported: true,
-                    reason: Some("the channel reports this quantity"),
-                    ..Booking::new(work, MovementKind::Adjustment, &sku, 0, &location, delivery)
-                };
-                self.mirror_level(work, &booking, *free);
+                self.mirror_level(work, (channel, delivery), (&sku, &location), *free);
             }
         }
         if was_outdated != is_outdated {
@@ -145,8 +142,19 @@ impl State {
     }
 
     /// Books the difference to a reading. A rise is first taken for the units that are on their way there.
-    fn mirror_level(&mut self, work: &mut Work, booking: &Booking<'_>, free: i64) {
-        let Booking { sku, location, .. } = *booking;
+    fn mirror_level(
+        &mut self,
+        work: &mut Work,
+        (channel, cause): (&str, &str),
+        (sku, location): (&str, &str),
+        free: i64,
+    ) {
+        let booking = &Booking {
+            channel: Some(channel),
+            is_reported: true,
+            reason: Some("the channel reports this quantity"),
+            ..Booking::new(work, MovementKind::Adjustment, sku, 0, location, cause)
+        };
         let mut rest = self.data.mirror_difference(sku, location, free);
         for (reference, units) in self.data.level(sku, location).unwrap_or_default().incoming {
             let (kind, quantity) = (MovementKind::Receipt, units.min(rest));
@@ -158,14 +166,24 @@ impl State {
         // The level stays within its bounds, and 0 units need no line.
         let _ = self.write_lines(work, &Booking { quantity: rest, reference: None, ..*booking });
         self.count_in(work, sku, location);
+        let is_fewer = free < self.data.on_hand(sku, location);
+        if let Some(Mirror { fewer, .. }) = self.data.location_kinds.mirrors.get_mut(location) {
+            fewer.remove(sku);
+            fewer.extend(is_fewer.then(|| (sku.into(), free)));
+        }
     }
 
-    /// Takes the units of the mirror with the oldest reading off sale.
-    pub(crate) fn outdate_mirror(&mut self, work: &mut Work) {
-        let Some(location) = self.data.next_outdated().map(|(_, at)| at.clone()) else { return };
-        if let Some(mirror) = self.data.location_kinds.mirrors.get_mut(&location) {
-            mirror.is_outdated = true;
+    /// Takes the units of a SKU off its mirrors that the last readings lacked, and that are no longer committed.
+    pub(crate) fn trim_mirrors(&mut self, work: &mut Work, sku: &str) {
+        let mirrors = self.data.location_kinds.mirrors.iter();
+        let fewer = mirrors.filter_map(|(location, mirror)| {
+            let free = *mirror.fewer.get(sku)?;
+            let is_due = self.data.mirror_difference(sku, location, free) < 0;
+            is_due.then(|| (location.clone(), mirror.channel.clone(), free))
+        });
+        for (location, channel, free) in fewer.collect::<Vec<_>>() {
+            let cause = alloc::format!("{channel}:stock");
+            self.mirror_level(work, (&channel, &cause), (sku, &location), free);
         }
-        self.walk(work);
     }
 }

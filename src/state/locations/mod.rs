@@ -1,8 +1,10 @@
 //! Kinds of locations: who manages each, and whether its stock can be sold. `docs/use/locations.md` is the manual.
 //!
-//! `mirror` has the read-only locations. `facts::fulfilled` has the orders that are shipped from them.
+//! `mirror` has the read-only locations, and `facts::fulfilled` the orders that are shipped from them. `outdated` takes old levels
+//! off sale.
 
 mod mirror;
+mod outdated;
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -111,7 +113,7 @@ impl Data {
     pub fn is_for_sale(&self, location: &str) -> bool {
         let is_offered = || self.shops_at(location).next().is_some();
         self.location_kinds.is_empty()
-            || !self.is_outdated_mirror(location)
+            || !self.is_outdated_location(location)
                 && match self.location_kind(location) {
                     LocationKind::Own => true,
                     // Without a shop, stock is sold by requests, which may draw from any location.
@@ -132,19 +134,19 @@ impl Data {
             Some(LocationKind::NotForSale) => false,
             Some(LocationKind::Supplier) => is_listed,
             _ => {
-                !self.is_outdated_mirror(location)
+                !self.is_outdated_location(location)
                     && (is_listed || !self.location_kinds.mirrors.contains_key(location))
             }
         }
     }
 
-    /// Returns true if a SKU's stock at a location counts. A SKU that no listing offers is sold by the marketplace that
-    /// stocks it.
+    /// Returns true if a SKU's stock at a location counts. A SKU that no other shop lists is sold by the marketplace
+    /// that stocks it.
     #[must_use]
     pub fn counts_at(&self, sku: &str, stock: &Stock, location: &str) -> bool {
         let is_sold_there = || {
-            self.location_kinds.mirrors.get(location).is_some_and(|mirror| !mirror.is_outdated)
-                && stock.listings.is_empty()
+            let mirror = self.location_kinds.mirrors.get(location).filter(|of| !of.is_outdated);
+            mirror.is_some_and(|of| stock.listings.keys().all(|key| key.channel() == of.channel))
                 && !self.kits.is_component(sku)
         };
         self.is_for_sale(location) || is_sold_there()
@@ -169,12 +171,20 @@ impl Data {
     /// Refuses locations that a shop must not sell from.
     pub(crate) fn check_for_sale<'a>(
         &self,
+        shop: &str,
         mut locations: impl Iterator<Item = &'a String>,
     ) -> Result<(), String> {
-        match locations.find(|at| self.location_kind(at) == LocationKind::NotForSale) {
-            Some(at) => Err(alloc::format!("{at:?} is not for sale: change its kind first")),
-            None => Ok(()),
-        }
+        locations.try_for_each(|at| {
+            if self.location_kind(at) == LocationKind::NotForSale {
+                Err(alloc::format!("{at:?} is not for sale: change its kind first"))
+            } else if self.location_kinds.mirrors.get(at).is_some_and(|of| of.channel == shop) {
+                Err(alloc::format!(
+                    "{shop:?} sells the stock at {at:?} by itself, and would offer it twice"
+                ))
+            } else {
+                Ok(())
+            }
+        })
     }
 }
 
@@ -187,8 +197,17 @@ impl State {
         location: &str,
         kind: Option<LocationKind>,
     ) -> Reply {
+        let location = String::from(self.data.location_named(location));
+        let was_outdated = self.data.is_outdated_location(&location);
+        let reply = self.state_kind(location.clone(), kind);
+        if self.data.is_outdated_location(&location) != was_outdated {
+            self.walk(work);
+        }
+        reply
+    }
+
+    fn state_kind(&mut self, location: String, kind: Option<LocationKind>) -> Reply {
         let data = &self.data;
-        let location = String::from(data.location_named(location));
         let (stated, mirror) =
             (&data.location_kinds.stated, data.location_kinds.mirrors.get(&location));
         let shop = data.shops_at(&location).next();
@@ -206,9 +225,7 @@ impl State {
                 alloc::format!("at most {LOCATIONS_MAX} locations have a kind")
             }
             (Some(kind), ..) => {
-                if self.data.location_kinds.mirrors.remove(&location).is_some() {
-                    self.walk(work);
-                }
+                self.data.location_kinds.mirrors.remove(&location);
                 self.note_location(&location);
                 self.data.location_kinds.stated.insert(location, kind);
                 return Reply::Done;

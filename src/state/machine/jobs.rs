@@ -37,7 +37,7 @@ const JOBS: [Job; 8] = [
     },
     Job {
         due_at: |state| state.data.next_outdated().map(|(at, _)| at),
-        step: State::outdate_mirror,
+        step: State::outdate_location,
     },
 ];
 

@@ -455,6 +455,7 @@ impl State {
         let changed: Vec<_> = work.touched.keys().cloned().collect();
         for sku in &changed {
             self.cover_committed(work, sku);
+            self.trim_mirrors(work, sku);
             self.take_first_counts(work, sku);
         }
         self.move_short_orders(work, &changed);

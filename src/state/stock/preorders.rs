@@ -52,7 +52,7 @@ impl Data {
         is_first: bool,
     ) -> i64 {
         let available = self.available_part(part, location) + self.backlog(part, location);
-        if self.is_outdated_mirror(location) {
+        if self.is_outdated_location(location) {
             return available.min(0);
         }
         let Some(rules) = self.preorders(part).filter(|_| !location.is_empty()) else {

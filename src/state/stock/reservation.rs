@@ -255,7 +255,7 @@ impl State {
         {
             let data = &self.data;
             locations.retain(|at| {
-                data.location_kind(at) != LocationKind::NotForSale && !data.is_outdated_mirror(at)
+                data.location_kind(at) != LocationKind::NotForSale && !data.is_outdated_location(at)
             });
             return locations;
         }

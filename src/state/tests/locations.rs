@@ -1,7 +1,11 @@
 //! Promise: only stock that can be sold counts, a read-only location follows its channel, and the orders that a marketplace
 //! ships never take the seller's own stock.
 
+use state::changes::{
+    ChangeHeader, ChangeRows, ChangeStep, CountedLevel, FeedEvent, FeedSettings, FeedSource,
+};
 use state::command::Command;
+use state::limits::HOUR_MS;
 use state::links::catalogue::Tracking;
 use state::locations::LocationKind;
 use state::{Id, Reply};
@@ -101,6 +105,8 @@ fn the_orders_of_other_shops_stay_deducted_at_a_mirror() {
     assert_eq!((level(&node, FBA), offered(&node)), ((3, 2), 10));
     let node = then(node, &["deliver amazon seen, mirror fba v57s A*0"]);
     assert_eq!((level(&node, FBA), level(&node, "main")), ((2, 2), (9, 0)));
+    let cancelled = then(node.clone(), &["deliver store cancelled, order 1 v58s L=A*1"]);
+    assert_eq!((level(&cancelled, FBA), offered(&cancelled)), ((1, 1), 9));
     let node = then(node, &["deliver store shipped, order 1 v58s L=A*2+shipped:2"]);
     assert_eq!((level(&node, FBA), offered(&node)), ((0, 0), 9));
 }
@@ -118,6 +124,56 @@ fn a_mirror_that_is_not_read_is_not_offered() {
     assert_eq!(level(&then(taken_over, &["receipt A 1 @amazon/fba"]), FBA), (4, 0));
     let node = then(node, &["deliver amazon again, mirror fba v62m"]);
     assert_eq!(offered(&node), 12);
+}
+
+// Its own listings were told the units that it sells by itself. Those counted as sold out, because the shelf was empty.
+#[test]
+fn a_marketplace_sells_its_mirror_by_itself() {
+    let node = story(&format!(
+        "{AMAZON}; amazon: mirror fba v60s A*3; map A amazon; {AMAZON} from=main+{FBA}"
+    ));
+    assert_eq!((node.state.data().shops_at(FBA).count(), sellable(&node)), (0, 19));
+    assert_eq!(sellable(&then(node, &["channel store main", "map A store"])), 16);
+}
+
+// A supplier's levels stayed on sale for weeks after its last file.
+#[test]
+fn a_supplier_whose_feed_is_overdue_is_not_offered() {
+    let change = |node: &mut Node, step| drop(node.apply(Command::Change { step, token: None }));
+    let feed = |node: &mut Node, event| change(node, ChangeStep::Feed("far".into(), event));
+    let after_two_hours = |node| then(node, &["wait 2m", "wait 1s", "wait 1s"]);
+    let mut node = story("channel store main from=main+north; map A store");
+    let settings = FeedSettings {
+        source: FeedSource::Upload([0; 32]),
+        every_ms: Some(HOUR_MS),
+        reading: String::new(),
+        zeroes_missing: false,
+        creates_skus: false,
+        is_trusted: false,
+        follows_private_redirects: false,
+    };
+    feed(&mut node, FeedEvent::Put(settings));
+    let header = ChangeHeader { rows: 1, feed: Some("far".into()), ..ChangeHeader::default() };
+    change(&mut node, ChangeStep::Begin(header));
+    let seen = node.state.data().standing_count("A", "north").map_or(0, |count| count.index);
+    let (id, sku, location) = ("1".into(), "A".into(), "north".into());
+    let rows =
+        ChangeRows::Levels(vec![CountedLevel { id, sku, location, difference: 0, seen, at: None }]);
+    let piece = ChangeStep::Piece { change: node.index, through: 1, rows };
+    change(&mut node, piece);
+    feed(&mut node, FeedEvent::Booked(None));
+    let mut node = then(node, &["wait 119m"]);
+    assert_eq!(offered(&after_two_hours(node.clone())), 16, "the seller's own warehouse");
+    assert_eq!(set_kind(&mut node, "north", LocationKind::Supplier), Reply::Done);
+    feed(&mut node, FeedEvent::Failed("404".into()));
+    assert_eq!(offered(&node), 16);
+    let node = after_two_hours(node);
+    assert_eq!((offered(&node), sellable(&node)), (9, 9));
+    for event in [FeedEvent::Same, FeedEvent::Booked(None), FeedEvent::Remove] {
+        let mut node = node.clone();
+        feed(&mut node, event);
+        assert_eq!(offered(&then(node, &["wait 1s"])), 16);
+    }
 }
 
 // An app copied an FBA order into the shop, and its units left the shelf.

@@ -227,10 +227,10 @@ impl ExplainPath<'_> {
             units: Some(available),
             why: format!("{places}, {why}"),
         }];
-        let outdated = sources.iter().filter(|location| data.is_outdated_mirror(location));
+        let outdated = sources.iter().filter(|location| data.is_outdated_location(location));
         for location in outdated {
             let units = data.available(sku, location).max(0);
-            let why = format!("{location} was not read for an hour");
+            let why = format!("the levels of {location} are outdated");
             steps.push(ComputationStep { what: "outdated".into(), units: Some(-units), why });
             available -= units;
         }

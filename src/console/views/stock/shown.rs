@@ -65,7 +65,7 @@ fn reasons(explained: &Explained, stock: &StockDetails, is_closed: bool) -> Vec<
     let reasons = [
         Some(format!("{} available{place}", grouped(available))),
         step("outdated").and_then(|units| {
-            some(-units, "not offered, because their location was not read for an hour")
+            some(-units, "not offered, because the levels of their location are outdated")
         }),
         some(step("preorders").unwrap_or(0), "more as pre-orders"),
         step("target").map(|_| format!("its share is {}", grouped(share))),
