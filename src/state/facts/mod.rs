@@ -42,6 +42,7 @@ use crate::command::{Delivery, Fact, Letter, ListingSpec, Segment, Text};
 use crate::erp::{DatabaseEvent, ErpFact};
 use crate::links::names::Waiter;
 use crate::listing::ListingKey;
+use crate::locations::MirrorFact;
 use crate::machine::data::{DeadLetter, Reload};
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
@@ -86,6 +87,29 @@ impl NotApplied {
 impl From<&str> for NotApplied {
     fn from(reason: &str) -> Self {
         Self::Dead(reason.to_string())
+    }
+}
+
+impl<T: Text> Fact<T> {
+    /// Returns true if it reports neither an order nor a movement, so that nothing is lost without its channel.
+    const fn only_describes_channel(&self) -> bool {
+        matches!(
+            self,
+            Self::Polled { .. }
+                | Self::Looked { .. }
+                | Self::Fetched { .. }
+                | Self::Places(_)
+                | Self::Listed { .. }
+                | Self::Shown { .. }
+                | Self::Catalogue(_)
+                | Self::Mirror(MirrorFact::Levels { .. })
+                | Self::Erp(
+                    ErpFact::OnHand { .. }
+                        | ErpFact::Delivers(_)
+                        | ErpFact::Unreported(_)
+                        | ErpFact::Database { .. }
+                )
+        )
     }
 }
 
@@ -167,7 +191,9 @@ impl State {
             return recorded.map_err(NotApplied::Dead);
         }
         if !self.data.channels.contains_key(cause.channel) {
-            return Err("the channel is unknown".into());
+            // A poll may end after the removal of its channel.
+            let is_void = fact.only_describes_channel() && self.uses(Feature::LateEvents);
+            return if is_void { Ok(()) } else { Err("the channel is unknown".into()) };
         }
         match fact {
             Fact::Dead { .. } | Fact::Escrow(_) => Ok(()),
