@@ -117,6 +117,13 @@ impl OrderLine {
         })
     }
 
+    /// Adds the decision on another line of its sale.
+    fn take_closing(&mut self, closing: Closing, whole: u64) {
+        let sold = self.implied(whole).sold;
+        let (units, ordered) = (closing.units.min(sold), closing.ordered.min(sold));
+        self.part_mut().closings.push(Closing { units, ordered, ..closing });
+    }
+
     /// The movements that the channel's facts and the decisions of persons imply, without regard to other orders.
     #[must_use]
     pub fn decided(&self, whole: u64) -> BookedUnitsByKind {
@@ -174,6 +181,7 @@ pub(crate) fn divide(
 ) {
     if keeps_shipments {
         pass_on_recipes(orders);
+        pass_on_cancellations(orders);
     }
     pass_on_closings(orders);
     let mut by_sku: BTreeMap<String, Vec<SaleLine<'_>>> = BTreeMap::new();
@@ -327,6 +335,27 @@ fn pass_on_recipes(orders: &mut [(OrderPlace, Order)]) {
     }
 }
 
+/// Gives orders that are new in a sale a person's cancellation of it, if they were placed before that. It would have closed them
+/// too, had they arrived in time.
+fn pass_on_cancellations(orders: &mut [(OrderPlace, Order)]) {
+    let mut cancelled: BTreeMap<String, Closing> = BTreeMap::new();
+    for line in orders.iter().flat_map(|(_, order)| order.lines.values()) {
+        let last = line.part.as_ref().and_then(|part| part.closings.last());
+        let closing = last.filter(|of| of.outcome == CloseAs::Cancelled);
+        cancelled.extend(line.sku.clone().zip(closing.copied()));
+    }
+    let is_new = |order: &Order| order.lines.values().all(|line| line.part.is_none());
+    for (_, order) in orders.iter_mut().filter(|(_, order)| is_new(order)) {
+        let placed = order.placed_at();
+        for line in order.lines.values_mut() {
+            let closing = line.sku.as_ref().and_then(|sku| cancelled.get(sku));
+            if let Some(closing) = closing.filter(|of| placed <= of.time) {
+                line.take_closing(*closing, order.whole);
+            }
+        }
+    }
+}
+
 /// Gives lines that are new in a sale the decisions that its units have left the stock on hand already. Otherwise such a
 /// line would take them a second time.
 fn pass_on_closings(orders: &mut [(OrderPlace, Order)]) {
@@ -339,9 +368,7 @@ fn pass_on_closings(orders: &mut [(OrderPlace, Order)]) {
     for (_, order) in orders {
         for line in order.lines.values_mut().filter(|line| line.part.is_none()) {
             let Some(closing) = line.sku.as_ref().and_then(|sku| gone.get(sku)) else { continue };
-            let sold = line.implied(order.whole).sold;
-            let (units, ordered) = (closing.units.min(sold), closing.ordered.min(sold));
-            line.part_mut().closings.push(Closing { units, ordered, ..*closing });
+            line.take_closing(*closing, order.whole);
         }
     }
 }

@@ -184,6 +184,19 @@ fn a_copy_at_a_sum_takes_over_from_a_short_location() {
     in_any_order(&format!("{store}; adjustment A -7 @north"), &events, "A@main committed 2");
 }
 
+// A copy that arrived after the decision committed the units again, for good.
+#[test]
+fn a_late_copy_is_cancelled_with_its_original() {
+    let sold = "channel store main silent; shop: order 1234567890 v1s L=A*2";
+    let (copy, close) =
+        ("store: copy 7 v2s of=1234567890 L=A*2", "close shop 1234567890 cancelled");
+    in_any_order(sold, &[copy, close], "");
+    let shipped = "store: copy 7 v90s of=1234567890 L=A*2+shipped:2";
+    ends(&format!("{sold}; {close}; {copy}; wait 60s; {shipped}"), "A@main at 90s -2");
+    let later = copy.replace("v2s", "v90s");
+    ends(&format!("{sold}; {close}; wait 60s; {later}"), "A@main committed 2");
+}
+
 // Today's recipe decided which orders could move, so this one stayed at a location without its component.
 #[test]
 fn a_sold_kit_moves_by_the_components_that_it_was_sold_with() {
