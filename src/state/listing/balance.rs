@@ -48,7 +48,7 @@ impl Listing {
     }
 
     /// Begins a new balance if the old one has nothing to report, and no late order can change it.
-    pub(crate) fn retire_balance(&mut self, now: Millis) {
+    pub(super) fn retire_balance(&mut self, now: Millis) {
         if self.unexplained.found().is_empty() {
             self.edit_balance
                 .take_if(|of| of.misjudged().is_none() && of.changed_at + LISTED_WITHIN_MS <= now);

@@ -56,7 +56,6 @@ impl Listing {
 
     /// Notes an order, and returns the time of the oldest reading that it may explain.
     pub(crate) fn note_order(&mut self, order: OrderTiming, units: i64, now: Millis) -> Millis {
-        self.retire_balance(now);
         let is_crossed = self.is_crossed_by_push(order, now);
         let since = order.earliest.saturating_sub(if is_crossed { 0 } else { CLOCK_AHEAD_MS });
         if is_crossed {

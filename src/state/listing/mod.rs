@@ -299,6 +299,7 @@ impl Listing {
     pub(crate) fn request(&mut self, stamp: Stamp) {
         (self.requested, self.since_request) = (stamp.index, Open::default());
         self.unsure.request();
+        self.retire_balance(stamp.now);
         if let Some(push) = &mut self.unanswered {
             push.is_asked_for = push.until <= stamp.now;
         }

@@ -130,7 +130,13 @@ impl Listing {
             self.unexplained.doubt(unsure, now);
             let found = quantity - quantity.clamp(least - unsure, most);
             if let Some((_, pushed)) = self.confirmed.filter(|_| found > 0) {
+                let drifting = self.unexplained.drifting();
                 self.forget_repeated(found, quantity, pushed, terms);
+                let repeated = drifting - self.unexplained.drifting();
+                if terms.takes_edits && repeated >= limits::DRIFT_MIN {
+                    // The reading absorbs the first edit, which is accounted for. Fewer units may be two restocks.
+                    self.note_unaccounted(-repeated, now);
+                }
             }
             self.note_difference(found, quantity, terms, now);
             if terms.is_wary {

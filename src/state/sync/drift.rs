@@ -466,9 +466,13 @@ impl State {
         if self.data.shows_on_hand(place.0.channel()) {
             return;
         }
+        let may_be_edit = self.data.edit_mode(place.0.channel()) != EditMode::Overwrite;
+        if may_be_edit && open != rest {
+            // The units that explain a drift stay open, so the next reading absorbs them.
+            self.change_listing(place, |listing| listing.note_unaccounted(rest - open, now));
+        }
         if units != rest {
             // The order may be later than an edit. Then a reading finds its units again.
-            let may_be_edit = self.data.edit_mode(place.0.channel()) != EditMode::Overwrite;
             self.change_listing(place, |listing| {
                 listing.must_read |= may_be_edit;
                 if units < 0 {

@@ -169,7 +169,9 @@ impl State {
             if terms.late_by.is_some() && !terms.is_first {
                 let absorbed = listing.balance(&before, pushed, intent, stamp.now);
                 if terms.takes_edits {
-                    listing.note_read(absorbed, terms, stamp.now);
+                    // A push that was given up long ago may have been applied now.
+                    let certain = absorbed.filter(|units| *units == 0 || before.late.is_none());
+                    listing.note_read(certain, terms, stamp.now);
                 }
                 let absorbed = absorbed.unwrap_or(0);
                 unseen.set(Some(listing.mark_edits(&before, read, absorbed, stamp.now)));

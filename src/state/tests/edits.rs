@@ -204,6 +204,11 @@ impl Shops {
         all.map(|(_, drift)| (drift.units, drift.edits.doubt)).collect()
     }
 
+    fn needs_count(&self) -> bool {
+        let data = self.node.state.data();
+        data.needs_count(&data.level(&self.sku, "main").unwrap())
+    }
+
     /// Asserts that the ledger and both shops have these units.
     #[track_caller]
     fn assert(&mut self, units: i64, drifts: &[(i64, Option<EditDoubt>)]) {
@@ -334,6 +339,7 @@ fn nothing_is_accepted_while_orders_cannot_be_read() {
     assert_eq!((shops.available(), *shops.shown()), (10, [6; 2]));
     shops.rest();
     shops.assert(6, &[]);
+    assert!(!shops.needs_count(), "the order has explained the drift");
 }
 
 #[test]
@@ -525,6 +531,18 @@ fn a_location_of_a_feed_is_asked_about() {
     });
     shops.edit(0, 30);
     shops.assert(10, &[(20, Some(EditDoubt::Managed))]);
+}
+
+// The first of the two raises was missing from the listing's balance, so a count was asked for.
+#[test]
+fn a_number_that_is_typed_again_at_once_is_one_edit() {
+    let mut shops = Shops::new(Ask);
+    shops.set(0, 30);
+    shops.sync();
+    shops.edit(0, 30);
+    shops.rest();
+    shops.assert(10, &[(20, Some(EditDoubt::Repeated))]);
+    assert!(!shops.needs_count());
 }
 
 #[test]
