@@ -174,6 +174,12 @@ impl State {
         }
     }
 
+    /// Keeps the fact of an unknown channel for a person, unless it is a note of a poll that ended after the channel's removal.
+    fn without_channel<T: Text>(&self, fact: &Fact<T>) -> Result<(), NotApplied> {
+        let is_void = fact.only_describes_channel() && self.uses(Feature::LateEvents);
+        if is_void { Ok(()) } else { Err("the channel is unknown".into()) }
+    }
+
     fn fact<T: Text>(
         &mut self,
         work: &mut Work,
@@ -191,9 +197,7 @@ impl State {
             return recorded.map_err(NotApplied::Dead);
         }
         if !self.data.channels.contains_key(cause.channel) {
-            // A poll may end after the removal of its channel.
-            let is_void = fact.only_describes_channel() && self.uses(Feature::LateEvents);
-            return if is_void { Ok(()) } else { Err("the channel is unknown".into()) };
+            return self.without_channel(fact);
         }
         match fact {
             Fact::Dead { .. } | Fact::Escrow(_) => Ok(()),
