@@ -8,7 +8,7 @@ use channels::{Parsed, Understood};
 use state::channel::Definition;
 use state::command::origin::{Lane, Origin};
 use state::command::{Command, Delivery, Fact, Segment, StockMove};
-use state::erp::ErpFact;
+use state::erp::{ErpFact, OnHand};
 use state::ledger;
 use state::limits::{NAME_LEN_MAX, ORDER_LINES_MAX, QUANTITY_MAX};
 use state::links::catalogue::{CatalogueFact, Description, Product};
@@ -100,6 +100,15 @@ fn units(units: i64) {
     assert!((0..=QUANTITY_MAX).contains(&units), "{units} units");
 }
 
+fn on_hand(row: &OnHand) {
+    name(&row.listing);
+    optional_names([&row.sku]);
+    units(row.units.saturating_abs());
+    for one in row.free.iter().flat_map(|of| of.reservations.iter().chain(&of.incoming)) {
+        assert!(one.reference.len() <= NAME_LEN_MAX && one.units > 0, "{one:?}");
+    }
+}
+
 fn fact(fact: &Fact) {
     match fact {
         Fact::Image { order, lines, .. } | Fact::Erp(ErpFact::Copy { order, lines, .. }) => {
@@ -122,20 +131,15 @@ fn fact(fact: &Fact) {
             units(quantity.saturating_abs());
         }
         Fact::Moved(stock) => moved(stock),
-        Fact::Erp(ErpFact::OnHand { rows, .. }) => rows.iter().for_each(|row| {
-            name(&row.listing);
-            optional_names([&row.sku]);
-            units(row.units.saturating_abs());
-            for one in row.free.iter().flat_map(|of| of.reservations.iter().chain(&of.incoming)) {
-                assert!(one.reference.len() <= NAME_LEN_MAX && one.units > 0, "{one:?}");
-            }
-        }),
+        Fact::Erp(ErpFact::OnHand { rows, .. }) => rows.iter().for_each(on_hand),
         Fact::Erp(ErpFact::Rounded { id, listing, sku, .. }) => {
             name(id);
             name(listing);
             optional_names([sku]);
         }
-        Fact::Reload { order, .. } | Fact::Unplaced { order } => name(order),
+        Fact::Reload { order, .. }
+        | Fact::Unplaced { order }
+        | Fact::Mirror(MirrorFact::Fulfilled(order)) => name(order),
         Fact::Assigned { order, units: assigned, .. } => {
             name(order);
             for of in assigned {
@@ -165,7 +169,6 @@ fn fact(fact: &Fact) {
         Fact::Catalogue(CatalogueFact::Changed(changed)) => product(changed),
         Fact::Catalogue(CatalogueFact::Deleted { id } | CatalogueFact::Outdated { id }) => name(id),
         Fact::Erase(_) => {}
-        Fact::Mirror(MirrorFact::Fulfilled(order)) => name(order),
         // Lines that cannot be read, beside the others.
         Fact::Dead { reason, .. } => assert!(reason.starts_with("odd_line: "), "{reason}"),
         Fact::Fetched { .. }
