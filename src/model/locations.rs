@@ -14,7 +14,7 @@ named_enum! {
     LocationChoice { Own = "own", Supplier = "supplier", NotForSale = "not_for_sale", Automatic = "automatic" }
 }
 
-/// How much of the locations to return.
+/// The options of the list of locations.
 #[derive(Default, Deserialize, Serialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct LocationsQuery {

@@ -32,7 +32,7 @@ const SECOND_LOOK: Duration = Duration::from_secs(3);
 const FOLLOW_UP_PARTS: u32 = 100;
 /// Movements of one SKU that are searched for sales without an order.
 const MOVEMENTS_MAX: usize = 10_000;
-/// How long a connector may take to cancel the copy of an order, whose units the ERP has reserved.
+/// The time for which an ERP may reserve units for an order that the ledger does not count, before that is a finding.
 const COPIED_WITHIN_MS: u64 = 15 * MINUTE_MS;
 
 /// Audits the ledger while this node leads.

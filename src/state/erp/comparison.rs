@@ -36,7 +36,7 @@ pub struct OnHand {
     pub location: String,
     /// Units, reserved or not, rounded down.
     pub units: i64,
-    /// How many of them are free, and why the others are not.
+    /// The free units among them, and the reasons why the others are not free.
     #[serde(with = "formats::since_4")]
     pub free: Option<FreeStock>,
 }

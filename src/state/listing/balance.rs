@@ -15,8 +15,9 @@ use crate::limits::{LEVEL_MAX, LISTED_WITHIN_MS, UNEXPLAINED_KEEP_MS};
 pub struct EditBalance {
     /// Above zero, the units that the shop gained unaccounted for.
     units: i64,
-    /// The units of sales and of restocks that may never have shown in a reading, as when a push overwrote them.
-    unseen: Open,
+    /// Sold and restocked units that no reading may have shown, because a push may have overwritten them. `units` is no error
+    /// within `-restocked..=sold`.
+    tolerance: Open,
     /// When a reading found the last edit.
     edited_at: Option<Millis>,
     /// When any of this last changed.
@@ -27,10 +28,10 @@ impl EditBalance {
     /// Returns the time of the last edit, if its size or that of an earlier one is wrong.
     fn misjudged(self) -> Option<Millis> {
         self.edited_at
-            .filter(|_| !(-self.unseen.restocked..=self.unseen.sold).contains(&self.units))
+            .filter(|_| !(-self.tolerance.restocked..=self.tolerance.sold).contains(&self.units))
     }
 
-    /// When it is judged even if no poll says that all orders have arrived.
+    /// The time at which it is judged without a poll; `None` if it shows no error.
     pub(super) fn ends_at(self) -> Option<Millis> {
         self.misjudged().map(|_| self.changed_at + UNEXPLAINED_KEEP_MS)
     }
@@ -65,7 +66,7 @@ impl Listing {
 
     /// Adds sold (below zero) or restocked units that may never show in a reading.
     pub(crate) fn tolerate(&mut self, units: i64, now: Millis) {
-        self.balance_mut(now).unseen.add(units);
+        self.balance_mut(now).tolerance.add(units);
     }
 
     /// Adds the units that a reading absorbed. `None` if an unanswered push leaves that open.
@@ -76,18 +77,18 @@ impl Listing {
         };
         self.note_unaccounted(absorbed, now);
         if absorbed < 0 && terms.sets_atomically {
-            // A restock may have hidden a whole breakage. Other shops may not have made that restock.
+            // A restock may have hidden a lowering of the same size. Other kinds of shops may just have skipped the restock.
             self.balance_mut(now).edited_at.get_or_insert(now);
         }
     }
 
     /// Notes an edit that a reading found at `found_at`, of which orders hid the `masked` units. Returns true if these may
-    /// be wrong unnoticed, because unseen orders can make up for them.
+    /// be wrong unnoticed, because overwritten orders can cancel the error out.
     pub(crate) fn note_judged(&mut self, masked: i64, found_at: Millis, now: Millis) -> bool {
         self.note_unaccounted(-masked, now);
         let balance = self.balance_mut(now);
         balance.edited_at = Some(found_at);
-        masked != 0 && !balance.unseen.is_empty()
+        masked != 0 && !balance.tolerance.is_empty()
     }
 
     /// Ends a balance that shows an edit of a wrong size, and returns the time of that edit. The channel has listed all orders

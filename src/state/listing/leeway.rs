@@ -104,10 +104,10 @@ impl Listing {
         let lost =
             before.in_flight.filter(|_| pushed.is_none()).map(|push| push.quantity - push.from);
         let is_certain = lost.is_none() && before.unanswered.is_none();
-        let is_open = !is_certain && absorbed != 0 && Some(absorbed) != lost;
+        let is_ambiguous = !is_certain && absorbed != 0 && Some(absorbed) != lost;
         if is_certain {
             self.note_absorbed(absorbed, now);
-        } else if is_open {
+        } else if is_ambiguous {
             // No reading tells which of these units the unanswered push moved.
             self.note_absorbed(UNKNOWN_UNITS_MAX, now);
             self.note_absorbed(-UNKNOWN_UNITS_MAX, now);
@@ -120,7 +120,7 @@ impl Listing {
         for known in &mut self.leeway.0 {
             known.is_settled = !self.must_read && !self.unexplained.may_drift(known.units);
         }
-        (!is_open).then_some(if is_certain { absorbed } else { 0 })
+        (!is_ambiguous).then_some(if is_certain { absorbed } else { 0 })
     }
 
     /// Returns true if orders may have caused a difference whose wait has ended. Their leeway is then used up.

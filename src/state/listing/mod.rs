@@ -165,7 +165,7 @@ pub struct Listing {
     /// Recent events by which edits are judged.
     #[serde(with = "formats::since_4")]
     pub traces: ListingTraces,
-    /// `None` unless its channel's edits count, and its readings have crossed orders.
+    /// The check of the sizes of its recent edits. Always `None` if its channel overwrites edits.
     #[serde(with = "formats::since_4")]
     pub edit_balance: Option<EditBalance>,
 }

@@ -298,7 +298,7 @@ impl OdooErp {
         }
         let own = lines.iter().filter(|line| holder(line) == Some(one.id));
         let reserved: f64 = own.filter_map(|line| line.get(field)?.as_f64()).sum();
-        Ok(Some(format!("{:.0}", reserved.floor()).parse().unwrap_or(0)))
+        Ok(Some(channels::json::whole_units(reserved).unwrap_or(0)))
     }
 
     /// Calls a method of transfers.
