@@ -29,3 +29,7 @@ mod spellings;
 mod summaries;
 mod test_pushes;
 mod warehouses;
+
+/// The node's allocator. With glibc's, these tests spend a quarter of their time in page faults.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
