@@ -1,7 +1,7 @@
 //! Compare-and-set for channels that can only overwrite: the shown quantity is read right before each push.
 //!
-//! A sale between the reading and the push is still overwritten. That window is as long as a call, and the next reading
-//! finds the difference.
+//! A sale between the reading and the push is still overwritten, unless the row is [relative](QuantityRow::is_relative). That
+//! window is as long as a call, and the next reading finds the difference.
 
 use parking_lot::Mutex;
 
@@ -138,7 +138,9 @@ pub async fn set(
 pub fn followed(row: &QuantityRow, shown: i64) -> QuantityRow {
     let sold = row.from.saturating_sub(shown);
     let quantity = if sold > 0 { row.quantity.saturating_sub(sold).max(0) } else { row.quantity };
-    QuantityRow { quantity, from: shown, place: row.place.clone() }
+    // A reading of 0 may hide a debt, and a push of 0 must end all sales.
+    let is_relative = row.is_relative && shown > 0 && quantity > 0;
+    QuantityRow { quantity, from: shown, place: row.place.clone(), is_relative }
 }
 
 /// Reads the quantities that are shown.
@@ -196,7 +198,7 @@ mod tests {
     use super::*;
 
     fn row(from: i64, quantity: i64) -> QuantityRow {
-        QuantityRow { place: OfferAddress::default(), quantity, from }
+        QuantityRow { place: OfferAddress::default(), quantity, from, is_relative: false }
     }
 
     fn lost() -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {

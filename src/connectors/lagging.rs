@@ -216,7 +216,12 @@ mod tests {
     #[test]
     fn an_accepted_quantity_is_believed() {
         let recent = RecentSettings::new(LAG);
-        let row = |from, quantity| QuantityRow { place: OfferAddress::default(), quantity, from };
+        let row = |from, quantity| QuantityRow {
+            place: OfferAddress::default(),
+            quantity,
+            from,
+            is_relative: false,
+        };
         recent.presume(&row(10, 8));
         recent.expect(&row(8, 20));
         let read = |read| recent.correct(&OfferAddress::default(), ReadStock::plain(read)).shown;

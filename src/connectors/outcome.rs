@@ -133,6 +133,23 @@ pub struct QuantityRow {
     pub quantity: i64,
     /// The quantity that the channel is expected to show now.
     pub from: i64,
+    /// True if the channel is to add the difference to its quantity, so that no sale or edit is overwritten. Such a row must
+    /// never be sent twice.
+    pub is_relative: bool,
+}
+
+impl QuantityRow {
+    /// The result of a relative row, after which the channel shows `shown`.
+    #[must_use]
+    pub const fn resulted_in(&self, shown: i64) -> RowOutcome {
+        if shown == self.quantity {
+            return RowOutcome::Confirmed;
+        }
+        RowOutcome::Followed {
+            read: shown.saturating_sub(self.quantity - self.from),
+            quantity: shown,
+        }
+    }
 }
 
 /// The result of one row.
@@ -140,7 +157,8 @@ pub struct QuantityRow {
 pub enum RowOutcome {
     /// The channel shows the quantity.
     Confirmed,
-    /// It showed another quantity than expected. If that was less, the new quantity was lowered by as many units.
+    /// It showed another quantity than expected. If that was less, the new quantity was lowered by as many units. A
+    /// [relative](QuantityRow::is_relative) row can also end above its quantity.
     Followed {
         /// The quantity that it showed right before.
         read: i64,
@@ -177,9 +195,10 @@ impl RowOutcome {
     #[must_use]
     pub fn instead_of(self, intended: &QuantityRow, sent: &QuantityRow) -> Self {
         let QuantityRow { from: read, quantity, .. } = *sent;
+        let is_adapted = (read, quantity) != (intended.from, intended.quantity);
         match self {
-            Self::Confirmed if sent != intended => Self::Followed { read, quantity },
-            Self::Accepted if sent != intended => Self::AcceptedInstead { read, quantity },
+            Self::Confirmed if is_adapted => Self::Followed { read, quantity },
+            Self::Accepted if is_adapted => Self::AcceptedInstead { read, quantity },
             other => other,
         }
     }

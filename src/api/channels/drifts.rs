@@ -58,6 +58,9 @@ const fn doubt_in_words(doubt: EditDoubt) -> &'static str {
         EditDoubt::Many => "Many listings changed at once.",
         EditDoubt::Repeated => "The number has appeared before. Another app may write it.",
         EditDoubt::Orders => "Orders may have caused the difference.",
+        EditDoubt::LatePush => {
+            "An update that the shop did not confirm may have caused the difference."
+        }
     }
 }
 

@@ -69,6 +69,7 @@ async fn catalogue(source: &dyn OrderSource) -> BTreeMap<String, CatalogueItem> 
 fn row(spec: &ListingSpec, from: i64, quantity: i64) -> QuantityRow {
     let (listing, settings) = (spec.id.clone(), spec.settings.clone());
     QuantityRow {
+        is_relative: false,
         place: OfferAddress { listing, settings, ..OfferAddress::default() },
         from,
         quantity,

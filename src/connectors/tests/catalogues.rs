@@ -74,7 +74,7 @@ async fn follow(kind: ShopKind, odoo_version: u16, count: u64) -> [CatalogueItem
         location: channel.api.as_ref().unwrap().location_id.clone().unwrap_or_default(),
         settings: mug.spec.settings.clone(),
     };
-    let row = QuantityRow { place, quantity: 9, from: 3 };
+    let row = QuantityRow { place, quantity: 9, from: 3, is_relative: false };
     channel.target().unwrap().set(&[row], "key").await.unwrap();
     let shown = found(&*source, &mug.spec.id).await.quantity;
     assert_eq!((shop.available("S1"), shown.unwrap_or(9)), (Some(9), 9));

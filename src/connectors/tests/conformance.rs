@@ -243,7 +243,7 @@ async fn a_push_arrives_and_a_poll_finds_a_sale() {
             location: channel.api.as_ref().unwrap().location_id.clone().unwrap_or_default(),
             settings: settings.into_iter().map(|(key, value)| (key.into(), value)).collect(),
         };
-        let row = QuantityRow { place: place.clone(), quantity: 9, from: 5 };
+        let row = QuantityRow { place: place.clone(), quantity: 9, from: 5, is_relative: false };
         channel.target().unwrap().set(&[row], "key").await.unwrap();
         let read = channel.target().unwrap().read(&[place]).await.unwrap().value;
         assert_eq!((read, shop.available("MUG")), (vec![Some(9)], Some(9)), "{kind}");

@@ -78,7 +78,7 @@ impl UntidyShop {
         let (listing, settings) = (item.spec.id.clone(), item.spec.settings.clone());
         let place =
             OfferAddress { sku: listing.clone(), listing, location: OWN_PLACE.into(), settings };
-        let row = QuantityRow { place, quantity, from: item.quantity.unwrap() };
+        let row = QuantityRow { place, quantity, from: item.quantity.unwrap(), is_relative: false };
         self.channel.target().unwrap().set(&[row], &item.spec.id).await.unwrap();
     }
 

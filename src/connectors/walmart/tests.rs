@@ -23,7 +23,7 @@ fn client(fake: &Fake) -> WalmartClient {
 
 fn row(sku: &str, quantity: i64) -> QuantityRow {
     let place = OfferAddress { sku: sku.into(), listing: sku.into(), ..OfferAddress::default() };
-    QuantityRow { place, quantity, from: 17 }
+    QuantityRow { place, quantity, from: 17, is_relative: false }
 }
 
 type Said = Response<Full<Bytes>>;

@@ -311,7 +311,12 @@ impl<A: ClusterView> Pusher<A> {
     /// Lets the readings of a listing stand for `shown` for a while. Not even a reading of that quantity ends this.
     fn doubt_readings(&self, one: &AcceptedPush, shown: i64) {
         let place = one.row.place.clone();
-        self.client.presume(&QuantityRow { place, quantity: shown, from: shown });
+        self.client.presume(&QuantityRow {
+            place,
+            quantity: shown,
+            from: shown,
+            is_relative: false,
+        });
     }
 
     /// Takes as many accepted pushes as one call can read. The flag is true for the last reading of a push.

@@ -331,9 +331,9 @@ impl<A: ClusterView> Pusher<A> {
 
     fn rows(&self, intended: &[Intended]) -> Rows {
         let row = |next: &Intended| match next.step {
-            PushStep::Push { quantity, from, revision } => {
+            PushStep::Push { quantity, from, revision, is_relative } => {
                 let ListingTask { place, revision } = self.ask(&next.sku, revision);
-                Some((QuantityRow { place, quantity, from }, revision))
+                Some((QuantityRow { place, quantity, from, is_relative }, revision))
             }
             PushStep::Observe => None,
         };

@@ -108,6 +108,7 @@ mod tests {
         assert!(began.elapsed() >= Duration::from_millis(900), "it left nothing to sales");
         sleep(Duration::from_secs(1)).await;
         assert!(turn.is_newest(&QuantityRow {
+            is_relative: false,
             place: OfferAddress::default(),
             quantity: 1,
             from: 0

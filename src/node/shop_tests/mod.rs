@@ -78,7 +78,9 @@ fn place(sender: &SimulatedShop, sku: &str) -> OfferAddress {
 
 /// Rows that shall show `quantity`, where `from` is believed to be shown.
 fn rows(sender: &SimulatedShop, from: i64, quantity: i64) -> Vec<QuantityRow> {
-    SKUS.iter().map(|sku| QuantityRow { place: place(sender, sku), quantity, from }).collect()
+    SKUS.iter()
+        .map(|sku| QuantityRow { place: place(sender, sku), quantity, from, is_relative: false })
+        .collect()
 }
 
 async fn set(
@@ -176,7 +178,8 @@ async fn what_is_sold_in_odoo_is_on_hand_until_it_is_shipped() {
     assert_eq!(read().await, [Some(7)]);
     // Reserved units are not removed.
     sender.sell(&[("MUG", 3)]).unwrap();
-    let fewer = QuantityRow { place: place(&sender, "MUG"), quantity: 2, from: 7 };
+    let fewer =
+        QuantityRow { place: place(&sender, "MUG"), quantity: 2, from: 7, is_relative: false };
     let held = set(&*client, &[fewer], "c").await.unwrap();
     assert!(matches!(&held[0], RowOutcome::Held(why) if why.contains("reserved 3")), "{held:?}");
     assert_eq!(read().await, [Some(7)]);

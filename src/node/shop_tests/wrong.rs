@@ -41,7 +41,7 @@ fn row(shop: &Shop, sku: &str, from: i64, quantity: i64) -> QuantityRow {
     if let Some(location) = place.settings.get("location_id") {
         place.location.clone_from(location);
     }
-    QuantityRow { place, quantity, from }
+    QuantityRow { place, quantity, from, is_relative: false }
 }
 
 /// Checks that no push, feed or reading counts as successful.

@@ -18,6 +18,8 @@ pub struct Capabilities {
     pub holds_unpaid: bool,
     /// It compares and sets a quantity in one step.
     pub sets_atomically: bool,
+    /// It can add a difference to a quantity, and responds with the result.
+    pub adds_differences: bool,
     /// A quantity below 0 is read as 0.
     pub reads_debt_as_zero: bool,
     /// It puts the units of a shipped order back on sale, until the next push.
@@ -49,6 +51,7 @@ impl Capabilities {
             "woocommerce" => Self {
                 lists_at_once: true,
                 holds_unpaid: true,
+                adds_differences: true,
                 reads_debt_as_zero: true,
                 names_parent_of_deleted: true,
                 ..none

@@ -157,6 +157,9 @@ pub enum PushStep {
         from: i64,
         /// Identifies this push when its outcome is reported.
         revision: u64,
+        /// True if the channel is sent the difference, so that the push overwrites no sale and no edit.
+        #[serde(with = "formats::since_4")]
+        is_relative: bool,
     },
     /// Read the listing first: its quantity is unknown, or an earlier push has an unknown outcome.
     Observe,

@@ -89,6 +89,9 @@ impl State {
             let Some(line) = known.lines.get_mut(&*image.id) else { continue };
             let unbooked = line.unbooked(version, known.whole, image.quantity);
             line.merge(version, image);
+            if traits.is_some_and(|traits| traits.is_restocked) {
+                self.note_restocked(cause.channel, line, known.whole);
+            }
             if unbooked > 0 && !is_before && !is_pending {
                 // The channel took these units off sale, and may have put them back.
                 for units in [-unbooked, unbooked] {

@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Listing, Open, ReadingTerms, UNKNOWN_UNITS_MAX};
+use super::{Listing, Open, ReadingTerms, Trace, UNKNOWN_UNITS_MAX};
 use crate::Millis;
 use crate::limits::{LEVEL_MAX, LISTED_WITHIN_MS, UNEXPLAINED_KEEP_MS};
 
@@ -76,8 +76,10 @@ impl Listing {
             return self.tolerate(-UNKNOWN_UNITS_MAX, now);
         };
         self.note_unaccounted(absorbed, now);
-        if absorbed < 0 && terms.sets_atomically {
-            // A restock may have hidden a lowering of the same size. Other kinds of shops may just have skipped the restock.
+        if absorbed < 0
+            && (terms.sets_atomically || self.traces.time_of(Trace::Restocked, now).is_some())
+        {
+            // A restock may have hidden a lowering of the same size. Without that evidence, the shop may just have skipped the restock.
             self.balance_mut(now).edited_at.get_or_insert(now);
         }
     }

@@ -25,8 +25,6 @@ pub(crate) struct OrderTiming {
     /// The earliest and the latest time at which it changed the quantity, by the shop's clock.
     earliest: Millis,
     latest: Millis,
-    /// True if the channel compares and sets a quantity in one step, so that no push overwrites an order.
-    sets_atomically: bool,
 }
 
 impl OrderTiming {
@@ -34,11 +32,8 @@ impl OrderTiming {
     pub(crate) fn of(booking: &Booking<'_>, channel: &Definition, now: Millis) -> Option<Self> {
         let latest = booking.occurred.filter(|at| *at <= now + ORDER_TIME_STEP_MS)?;
         let placed = booking.ordered_at.filter(|_| booking.kind == MovementKind::Sale);
-        (channel.edit_mode() != EditMode::Overwrite).then(|| Self {
-            earliest: placed.map_or(latest, |placed| placed.min(latest)),
-            latest,
-            sets_atomically: channel.capabilities().sets_atomically,
-        })
+        (channel.edit_mode() != EditMode::Overwrite)
+            .then(|| Self { earliest: placed.map_or(latest, |placed| placed.min(latest)), latest })
     }
 }
 
@@ -54,18 +49,19 @@ impl Difference {
 impl Listing {
     /// The time at which the push in flight began.
     pub(super) fn push_began(&self, now: Millis) -> Option<Millis> {
-        let push = self.in_flight?;
-        self.traces.time_of(Trace::Pushed { from: push.from, quantity: push.quantity }, now)
+        let pushes = self.traces.recent(now).filter(|(of, _)| matches!(of, Trace::Pushed { .. }));
+        self.in_flight.and(pushes.last()).map(|(_, at)| at)
     }
 
     /// Returns true if a push may have overwritten an order.
     fn is_crossed_by_push(&self, order: OrderTiming, now: Millis) -> bool {
         let at = order.latest;
         let began = at.saturating_sub(SETTING_KEEP_MS)..=at + ORDER_TIME_STEP_MS;
-        let mut pushes =
-            self.traces.recent(now).filter(|(of, _)| matches!(of, Trace::Pushed { .. }));
-        !order.sets_atomically
-            && (self.in_flight.is_some() || self.confirmed.is_some_and(|(_, ended)| at <= ended))
+        let mut pushes = self
+            .traces
+            .recent(now)
+            .filter(|(of, _)| matches!(of, Trace::Pushed { overwrites: true, .. }));
+        (self.in_flight.is_some() || self.confirmed.is_some_and(|(_, ended)| at <= ended))
             && pushes.any(|(_, time)| began.contains(&time))
     }
 

@@ -23,6 +23,8 @@ pub enum EditDoubt {
     Repeated,
     /// The channel's orders are unknown, or may have caused the difference.
     Orders,
+    /// The channel may have added the difference of a lost push, on top of a later one.
+    LatePush,
 }
 
 /// The facts about a difference that matter if it turns out to be an edit.

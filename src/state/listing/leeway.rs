@@ -14,7 +14,7 @@ use crate::limits::{LEVEL_MAX, LISTED_WITHIN_MS, UNEXPLAINED_MAX};
 use crate::{Millis, Stamp};
 
 /// The units that an order line of unknown size is assumed to have at most.
-pub(crate) const UNKNOWN_UNITS_MAX: i64 = 5;
+pub const UNKNOWN_UNITS_MAX: i64 = 5;
 
 /// The differences of a listing that would be nobody's edit, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -70,8 +70,7 @@ pub(crate) use due::{Place, place_of};
 pub(crate) use edit::Edit;
 pub use edit::{EditDoubt, EditMarks};
 pub use key::{ListingKey, sku_of};
-pub use leeway::ListingLeeway;
-pub(crate) use leeway::UNKNOWN_UNITS_MAX;
+pub use leeway::{ListingLeeway, UNKNOWN_UNITS_MAX};
 pub use reading::Open;
 pub(crate) use reading::ReadingTerms;
 pub use stale::{Class, Stale};
@@ -382,6 +381,13 @@ impl Listing {
             most: self.late.map_or(push.most, |late| late.most.max(push.most)),
             until: now + limits::LATE_SETTING_KEEP_MS,
         });
+    }
+
+    /// The most units by which a lost push may still change the quantity; `None` without such a push.
+    pub(crate) fn lost_push_units(&self) -> Option<i64> {
+        self.unanswered
+            .map(|push| push.most - push.least)
+            .max(self.late.map(|push| push.most - push.least))
     }
 
     /// Records that the channel certainly did not apply the push.

@@ -12,8 +12,8 @@ use crate::limits::{ECHO_WITHIN_MS, SAME_DELIVERY_WITHIN_MS, TRACES_MAX, TYPED_K
 /// An event of a listing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Trace {
-    /// A push was to replace one quantity by another.
-    Pushed { from: i64, quantity: i64 },
+    /// A push was to replace one quantity by another. If it `overwrites`, an order between its reading and its writing is lost.
+    Pushed { from: i64, quantity: i64, overwrites: bool },
     /// The channel reported a quantity that its orders did not explain.
     Reported,
     /// Open sales arrived long after they happened.
@@ -26,6 +26,8 @@ pub(crate) enum Trace {
     Accepted(AcceptedEdit),
     /// An order happened that a push may have overwritten.
     Crossed,
+    /// The shop put the units of an order back on sale.
+    Restocked,
 }
 
 /// An edit that the ledger has recorded.
@@ -45,9 +47,11 @@ pub struct ListingTraces(Vec<(Trace, Millis)>);
 impl Trace {
     const fn keep_ms(self) -> Millis {
         match self {
-            Self::Pushed { .. } | Self::Reported | Self::LateSales | Self::Crossed => {
-                ECHO_WITHIN_MS
-            }
+            Self::Pushed { .. }
+            | Self::Reported
+            | Self::LateSales
+            | Self::Crossed
+            | Self::Restocked => ECHO_WITHIN_MS,
             Self::Received(_) | Self::Accepted(_) => SAME_DELIVERY_WITHIN_MS,
             Self::Typed { .. } => TYPED_KEEP_MS,
         }

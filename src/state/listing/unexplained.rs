@@ -236,19 +236,31 @@ impl Unexplained {
         let is_meant = |found: &Difference| {
             found.units.signum() == sign && found.may_be_drift() && since <= found.since
         };
+        // Equal sales in two shops look like an echo. That doubt must not pass to an edit.
+        let is_echo = |found: &Difference| {
+            units < 0
+                && is_meant(found)
+                && (found.marks.has_twin || found.marks.doubt == Some(EditDoubt::Repeated))
+        };
         if since > 0 {
+            // If the order takes its units off an older edit, its own difference stands for that part of the edit.
+            let follows_edit = self
+                .0
+                .iter()
+                .find(|of| is_meant(of))
+                .is_some_and(|of| of.units < units && !is_echo(of));
+            if let Some(own) =
+                self.0.iter_mut().find(|of| follows_edit && of.units == units && is_echo(of))
+            {
+                (own.marks.has_twin, own.marks.doubt) = (false, None);
+            }
             // The oldest come first, because a later order can explain only the newer ones.
             self.0.reverse();
             let rest = self.take(units.abs(), is_meant);
             self.0.reverse();
             return sign * rest;
         }
-        // Equal sales in two shops look like an echo. That doubt must not pass to a later edit.
-        let rest = self.take(units.abs(), |found| {
-            units < 0
-                && is_meant(found)
-                && (found.marks.has_twin || found.marks.doubt == Some(EditDoubt::Repeated))
-        });
+        let rest = self.take(units.abs(), is_echo);
         sign * self.take(rest, is_meant)
     }
 

@@ -35,6 +35,9 @@ pub struct OrderTraits {
     /// True if the shop has not taken its units yet, as of a cart or an unpaid order.
     #[serde(with = "formats::since_4")]
     pub is_pending: bool,
+    /// True if the shop says that it has put the cancelled or returned units back on sale.
+    #[serde(with = "formats::since_4")]
+    pub is_restocked: bool,
 }
 
 impl OrderTraits {

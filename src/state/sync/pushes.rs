@@ -38,6 +38,7 @@ impl State {
             return Reply::Intended(Vec::new());
         }
         let (shadow, shows_on_hand) = (known.definition.shadow, known.definition.shows_on_hand());
+        let sets_atomically = known.definition.capabilities().sets_atomically;
         let mut intended = Vec::new();
         for name in skus.into_iter().take(limits::INTENT_SKUS_MAX) {
             let Some(allocation) = self.data.allocation(channel, &name) else { continue };
@@ -94,10 +95,12 @@ impl State {
                     let revision = stamp.index;
                     let push = InFlight { quantity, from: shown, revision, stale, fed };
                     self.change_listing(&place, |listing| listing.intend(push, stamp.now));
-                    self.trace(&place, Trace::Pushed { from: shown, quantity });
+                    let is_relative = self.data.is_relative(&place, &listing, push);
+                    let overwrites = !sets_atomically && !is_relative;
+                    self.trace(&place, Trace::Pushed { from: shown, quantity, overwrites });
                     // Other listings may no longer be raised by the units that this one may sell.
                     work.touch(&place.1, None);
-                    PushStep::Push { quantity, from: shown, revision: stamp.index }
+                    PushStep::Push { quantity, from: shown, revision, is_relative }
                 }
             };
             intended.push(Intended { sku: name, step });

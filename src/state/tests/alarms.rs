@@ -208,7 +208,7 @@ impl World {
 
     fn make_call(&mut self, step: &PushStep, is_answered: bool) -> (u64, Settled) {
         let read = *self.shown();
-        let PushStep::Push { quantity, from, revision } = *step else {
+        let PushStep::Push { quantity, from, revision, .. } = *step else {
             return (0, Settled::Observed(read));
         };
         if self.kind == "shopify" && read != from {

@@ -1,5 +1,5 @@
-//! Promise: an edit of a listing that sells every few seconds is recorded exactly, or a person is asked. Only a shop that cannot
-//! compare and set has exceptions.
+//! Promise: an edit of a listing that sells every few seconds is recorded exactly, or a person is asked. Only a channel whose
+//! pushes overwrite sales has exceptions.
 //!
 //! The shop is a model in steps of 100 ms. Sales and cancellations fall between the reading and the writing of pushes, and their
 //! webhooks are late or lost.
@@ -11,6 +11,7 @@ use state::command::reply::PushStep;
 use state::command::{Command, Fact, Settled};
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, MINUTE_MS, SECOND_MS};
+use state::order::OrderTraits;
 use state::sync::drift::ShopDecision;
 use state::sync::edits::EditMode;
 use state::{Millis, Reply};
@@ -39,7 +40,7 @@ struct Pace {
 struct BusyShop {
     node: Node,
     dice: TestRng,
-    is_atomic: bool,
+    kind: &'static str,
     shown: i64,
     shelf: i64,
     /// The call that is under way: its next step, the time of that, and the index of its intent.
@@ -52,7 +53,7 @@ struct BusyShop {
 }
 
 impl BusyShop {
-    fn new(kind: &str, seed: u8) -> Self {
+    fn new(kind: &'static str, seed: u8) -> Self {
         let mut node = Node { now: START, ..Node::default() };
         for (name, edits) in [("a", EditMode::Accept), ("b", EditMode::Overwrite)] {
             let definition = Definition { edits, ..Definition::new(kind, "main") };
@@ -65,8 +66,8 @@ impl BusyShop {
         node.now += DAY_MS;
         let dice = TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]);
         let (call, orders, webhooks, unpolled, deliveries) = Default::default();
-        let (is_atomic, shown, shelf) = (kind == "shopify", STOCK, STOCK);
-        Self { node, dice, is_atomic, shown, shelf, call, orders, webhooks, unpolled, deliveries }
+        let (shown, shelf) = (STOCK, STOCK);
+        Self { node, dice, kind, shown, shelf, call, orders, webhooks, unpolled, deliveries }
     }
 
     fn deliver(&mut self, channel: &str, facts: Vec<Fact>) {
@@ -88,7 +89,10 @@ impl BusyShop {
     fn order(&mut self, id: &str, units: i64) {
         (self.shown, self.shelf) = (self.shown - units, self.shelf - units);
         let second = self.node.now - self.node.now % SECOND_MS;
-        let fact = image(id, second, &[("1", Some("MUG"), units.max(0))]);
+        let mut fact = image(id, second, &[("1", Some("MUG"), units.max(0))]);
+        if let (Fact::Image { traits, .. }, "woocommerce") = (&mut fact, self.kind) {
+            *traits = OrderTraits { is_restocked: units < 0, ..OrderTraits::default() }.boxed();
+        }
         self.unpolled.push(fact.clone());
         self.send_webhook(fact);
     }
@@ -132,7 +136,7 @@ impl BusyShop {
             return;
         };
         let next = match call {
-            Call::Read(step) if self.is_atomic || step == PushStep::Observe => {
+            Call::Read(step) if self.kind == "shopify" || step == PushStep::Observe => {
                 self.write(self.shown, &step)
             }
             Call::Read(step) => Call::Write { read: self.shown, step },
@@ -146,12 +150,21 @@ impl BusyShop {
     }
 
     fn write(&mut self, read: i64, step: &PushStep) -> Call {
-        let PushStep::Push { quantity, from, revision } = *step else {
+        let PushStep::Push { quantity, from, revision, is_relative } = *step else {
             return Call::Settle { revision: 0, result: Settled::Observed(read) };
         };
-        self.shown = quantity - (from - read).max(0);
+        let difference = quantity - (from - read).max(0) - read;
+        let read = if is_relative { self.shown } else { read };
+        self.shown = read + difference;
         let followed = Settled::Followed { read, quantity: self.shown };
-        Call::Settle { revision, result: if from == read { Settled::Confirmed } else { followed } }
+        Call::Settle {
+            revision,
+            result: if (from, quantity) == (read, self.shown) {
+                Settled::Confirmed
+            } else {
+                followed
+            },
+        }
     }
 
     /// Lets the webhooks arrive, and polls every five seconds.
@@ -188,7 +201,7 @@ struct Outcomes {
     questions: u32,
 }
 
-fn play(kind: &str, pace: Pace, edits: bool, seeds: std::ops::Range<u8>) -> Outcomes {
+fn play(kind: &'static str, pace: Pace, edits: bool, seeds: std::ops::Range<u8>) -> Outcomes {
     let mut outcomes = Outcomes::default();
     for seed in seeds {
         let mut shop = BusyShop::new(kind, seed);
@@ -198,8 +211,9 @@ fn play(kind: &str, pace: Pace, edits: bool, seeds: std::ops::Range<u8>) -> Outc
         for _ in 0..MINUTE_MS / STEP_MS {
             shop.step(STEP_MS);
             shop.trade(pace);
-            // No program can know of an edit between its reading and its writing.
-            let is_unknowable = matches!(shop.call, Some((Call::Write { .. }, ..)));
+            // No program can know of an edit between its reading and an absolute writing.
+            let is_unknowable =
+                kind == "amazon" && matches!(shop.call, Some((Call::Write { .. }, ..)));
             if edit_at.take_if(|at| *at <= shop.node.now && !is_unknowable).is_some() {
                 shop.edit();
             }
@@ -233,7 +247,7 @@ fn sales_alone_change_no_stock_and_ask_nothing() {
     }
 }
 
-// Orders around an edit changed its recorded size by one or two units, and nobody was told. In WooCommerce some runs stay
+// Orders around an edit changed its recorded size by one or two units, and nobody was told. At a marketplace some runs stay
 // ambiguous: see the limits in docs/channels/edits.md, whose figures this test prints.
 #[test]
 fn an_edit_among_sales_is_exact_or_asks_for_a_count() {
@@ -242,9 +256,11 @@ fn an_edit_among_sales_is_exact_or_asks_for_a_count() {
         ("shopify", 10, 0, [0, 0, 0, 5]),
         ("shopify", 10, 1, [0, 7, 7, 20]),
         ("shopify", 50, 5, [0, 53, 53, 70]),
-        ("woocommerce", 10, 0, [1, 1, 14, 5]),
-        ("woocommerce", 10, 1, [1, 8, 18, 10]),
-        ("woocommerce", 50, 5, [13, 67, 157, 70]),
+        ("woocommerce", 10, 0, [0, 0, 0, 5]),
+        ("woocommerce", 10, 1, [0, 7, 7, 10]),
+        ("woocommerce", 50, 5, [0, 53, 53, 70]),
+        ("amazon", 10, 1, [1, 8, 26, 20]),
+        ("amazon", 50, 5, [15, 66, 157, 85]),
     ] {
         let pace = Pace { sales, cancellations };
         let outcomes = play(kind, pace, true, 0..200);
@@ -252,7 +268,7 @@ fn an_edit_among_sales_is_exact_or_asks_for_a_count() {
         if outcomes.silently_wrong.len() > usize::try_from(wrong_max).unwrap()
             || outcomes.needed_counts > off_max
             || outcomes.counts > counts_max
-            || kind == "shopify" && outcomes.counts > outcomes.needed_counts
+            || kind != "amazon" && outcomes.counts > outcomes.needed_counts
             || outcomes.questions > questions_max
         {
             missed.push((kind, pace));

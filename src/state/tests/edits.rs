@@ -124,7 +124,8 @@ impl Shops {
         let Some(next) = steps.pop() else { return false };
         let shown = &mut self.shown.get_mut(sku).unwrap()[shop];
         let read = *shown;
-        let (revision, result) = if let PushStep::Push { quantity, from, revision } = next.step {
+        let (revision, result) = if let PushStep::Push { quantity, from, revision, .. } = next.step
+        {
             *shown = (quantity - (from - read).max(0)).max(0);
             (
                 revision,
@@ -654,9 +655,12 @@ fn a_sale_with_an_exact_time_hides_a_part_of_an_edit() {
 // The push has read the shop before the sale, and has ended after it. Counting the sale as hidden would create its units.
 #[test]
 fn a_sale_during_the_push_that_finds_an_edit_hides_nothing() {
+    // A push from 0 is absolute.
     let mut shops = Shops::with(Accept, 1, 500);
-    shops.receive(1);
-    shops.shown()[0] = 540;
+    shops.sell(1, 500);
+    shops.rest();
+    shops.receive(501);
+    shops.shown()[0] = 40;
     let (sku, epoch) =
         (shops.sku.clone(), shops.node.state.data().channels["a"].owner.unwrap().epoch);
     let (reply, _) = shops.node.apply(common::intend("a", epoch, &sku));
@@ -665,11 +669,32 @@ fn a_sale_during_the_push_that_finds_an_edit_hides_nothing() {
     shops.sell(0, 2);
     shops.shown()[0] = quantity;
     shops.node.now += 300;
-    let followed = Settled::Followed { read: 540, quantity };
+    let followed = Settled::Followed { read: 40, quantity };
     shops.node.apply(common::settle("a", (epoch, shops.node.index), &sku, revision, followed));
     shops.poll(0);
     shops.rest();
     assert_eq!(shops.available(), 539);
+}
+
+// A difference is not idempotent. If the shop adds it after the push that replaced it, that must not pass for a delivery.
+#[test]
+fn a_lost_push_that_lands_late_creates_no_stock() {
+    let mut shops = Shops::with(Accept, 1, 500);
+    let (sku, epoch) =
+        (shops.sku.clone(), shops.node.state.data().channels["a"].owner.unwrap().epoch);
+    shops.receive(20);
+    shops.receive(4);
+    for (is_first, result) in [(true, Settled::Observed(500)), (false, Settled::Confirmed)] {
+        let (reply, _) = shops.node.apply(common::intend("a", epoch, &sku));
+        let Reply::Intended(steps) = reply else { panic!("{reply:?}") };
+        let PushStep::Push { revision, is_relative, .. } = steps[0].step else {
+            panic!("{steps:?}")
+        };
+        assert_eq!(is_relative, is_first);
+        shops.node.apply(common::settle("a", (epoch, shops.node.index), &sku, revision, result));
+    }
+    shops.edit(0, 548);
+    shops.assert(524, &[(24, Some(EditDoubt::LatePush))]);
 }
 
 // The first order explains the reading that the second sale has lowered, so the second one stands for the hidden sale.
@@ -688,6 +713,36 @@ fn a_hidden_sale_may_explain_a_later_reading() {
         shops.sell(0, 2);
         shops.rest();
         shops.assert(524, &[]);
+    }
+}
+
+// The second sale leaves the number that was about to be pushed. That looked like an echo, and the doubt passed to the edit.
+#[test]
+fn equal_sales_in_both_shops_put_no_edit_in_doubt() {
+    let mut shops = Shops::with(Accept, 1, 500);
+    shops.set(0, 468);
+    shops.sync();
+    shops.sell(1, 2);
+    shops.poll(1);
+    shops.sell(0, 2);
+    shops.rest();
+    shops.assert(464, &[]);
+}
+
+// The shop shows the same in both cases. An order in the trash frees its units without a restock, and must raise no alarm.
+#[test]
+fn a_restock_that_no_reading_shows_asks_for_a_count() {
+    for is_restocked in [true, false] {
+        let mut shops = Shops::new(Accept);
+        shops.sell(0, 2);
+        let order = shops.node.now.to_string();
+        shops.rest();
+        let mut cancelled = image(&order, shops.node.now, &[("1", Some(&shops.sku), 0)]);
+        let Fact::Image { traits, .. } = &mut cancelled else { unreachable!() };
+        *traits = state::order::OrderTraits { is_restocked, ..Default::default() }.boxed();
+        shops.deliver(0, vec![cancelled]);
+        shops.rest();
+        assert_eq!(shops.needs_count(), is_restocked);
     }
 }
 

@@ -367,7 +367,7 @@ impl World {
         match intended.into_iter().next().map(|next| next.step) {
             None => {}
             Some(PushStep::Observe) => self.read(at, 0),
-            Some(PushStep::Push { quantity, from, revision }) => {
+            Some(PushStep::Push { quantity, from, revision, .. }) => {
                 let slowest = self.lag.min(SETTING_KEEP_MS - 11 * SECOND_MS);
                 let takes = self.dice.below(slowest + 1);
                 let fate = self.dice.below(8);

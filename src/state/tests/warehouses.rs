@@ -184,11 +184,11 @@ impl World {
             return false;
         };
         let (revision, result) = match intended.step {
-            PushStep::Push { quantity, from, revision } if from == *shown => {
+            PushStep::Push { quantity, from, revision, .. } if from == *shown => {
                 *shown = quantity;
                 (revision, Settled::Confirmed)
             }
-            PushStep::Push { quantity, from, revision } => {
+            PushStep::Push { quantity, from, revision, .. } => {
                 let read = *shown;
                 *shown = (quantity - (from - read).max(0)).max(0);
                 (revision, Settled::Followed { read, quantity: *shown })

@@ -134,6 +134,7 @@ fn plain(headers: &HeaderMap, status: u64, body: Vec<u8>) -> Answer {
 fn row(listing: &str) -> QuantityRow {
     let (listing, location) = (listing.into(), "8".into());
     QuantityRow {
+        is_relative: false,
         place: OfferAddress { listing, location, ..OfferAddress::default() },
         quantity: 17,
         from: 5,

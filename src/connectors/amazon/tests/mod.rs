@@ -35,7 +35,7 @@ fn row(sku: &str, quantity: i64) -> QuantityRow {
     let settings = Map::from([("product_type".to_owned(), "SHIRT".to_owned())]);
     let place =
         OfferAddress { sku: sku.into(), listing: sku.into(), settings, ..OfferAddress::default() };
-    QuantityRow { place, quantity, from: 0 }
+    QuantityRow { place, quantity, from: 0, is_relative: false }
 }
 
 type Said = Response<Full<Bytes>>;
@@ -455,7 +455,7 @@ async fn outcomes_are_true_and_in_order() {
             .map(|(place, from)| {
                 let mut place = place.clone();
                 place.settings.insert("product_type".into(), "PRODUCT".into());
-                QuantityRow { place, quantity, from }
+                QuantityRow { place, quantity, from, is_relative: false }
             })
             .collect();
         let told = account.pushes().len();

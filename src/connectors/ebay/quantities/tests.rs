@@ -45,7 +45,7 @@ fn row(sku: &str, offer: Option<&str>) -> QuantityRow {
         settings,
         ..OfferAddress::default()
     };
-    QuantityRow { place, quantity: 17, from: 5 }
+    QuantityRow { place, quantity: 17, from: 5, is_relative: false }
 }
 
 fn one(sku: &str, status: u16, error: u64, message: &str) -> Value {

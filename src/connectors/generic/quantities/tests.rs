@@ -26,7 +26,7 @@ fn place(sku: &str) -> OfferAddress {
 }
 
 fn row(sku: &str, from: i64, quantity: i64) -> QuantityRow {
-    QuantityRow { place: place(sku), quantity, from }
+    QuantityRow { place: place(sku), quantity, from, is_relative: false }
 }
 
 /// A server that gives the n-th of these answers to the n-th request, and the last one to all later requests.
@@ -84,8 +84,12 @@ async fn the_manual_shows_what_is_asked_and_answered() {
         [named("MUG-01", "1001", ""), named("TEE-M", "1002", ""), named("CAP", "1003", "berlin")];
     let (request, answer) = example("quantities.set");
     let fake = answers(vec![answer]).await;
-    let row =
-        |place: &OfferAddress, from, quantity| QuantityRow { place: place.clone(), quantity, from };
+    let row = |place: &OfferAddress, from, quantity| QuantityRow {
+        place: place.clone(),
+        quantity,
+        from,
+        is_relative: false,
+    };
     let rows = [row(&mug, 5, 3), row(&tee, 7, 6), row(&cap, 0, 4)];
     let refused = RowOutcome::Failed("the product is archived".into());
     let expected = vec![RowOutcome::Confirmed, RowOutcome::Stale, refused];

@@ -24,7 +24,7 @@ fn client(fake: &Fake) -> OdooStockClient {
 fn row(product: &str, from: i64, quantity: i64) -> QuantityRow {
     let place =
         OfferAddress { listing: product.into(), location: "8".into(), ..OfferAddress::default() };
-    QuantityRow { place, quantity, from }
+    QuantityRow { place, quantity, from, is_relative: false }
 }
 
 fn quant(product: u64, lot: Option<u64>, quantity: f64, reserved: f64) -> Value {

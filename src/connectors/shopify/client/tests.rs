@@ -63,7 +63,7 @@ fn read(ids: &[Value], counts: Counts, most: usize) -> Value {
 
 fn row(from: i64, quantity: i64) -> QuantityRow {
     let place = OfferAddress { sku: "TEE".into(), listing: ITEM.into(), ..OfferAddress::default() };
-    QuantityRow { place, quantity, from }
+    QuantityRow { place, quantity, from, is_relative: false }
 }
 
 async fn shown(client: &ShopifyClient) -> Option<i64> {

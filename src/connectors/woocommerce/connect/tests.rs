@@ -169,7 +169,7 @@ async fn plain_permalinks_work() {
         location: String::new(),
         settings: listing.settings,
     };
-    let row = QuantityRow { place, quantity: 3, from: 8 };
+    let row = QuantityRow { place, quantity: 3, from: 8, is_relative: false };
     channel.target().unwrap().set(&[row], "key").await.unwrap();
     assert_eq!(trial.shop.available("MUG"), Some(3));
 }

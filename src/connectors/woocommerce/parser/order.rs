@@ -107,6 +107,8 @@ pub(super) fn understand(value: &Value, settings: &OrderSettings) -> Result<Unde
         originals: order.originals(settings),
         name: order_name(&order.number, &order.id.to_string()),
         is_pending: stage_of(status) == Stage::Before,
+        is_restocked: status == "cancelled" && !is_reduced
+            || lines.iter().any(|line| line.returned > 0),
         ..OrderTraits::default()
     };
     let id = order.id.to_string();

@@ -2,8 +2,10 @@
 //!
 //! Simple products go into one batch, and the variations of each parent into another. A batch is answered 200 whatever
 //! the results of its rows are. The store compares nothing: the last call wins. So each parent's
-//! variations are read right before they are set.
+//! variations are read right before they are set. A relative row has `inventory_delta` instead of `stock_quantity`, and its
+//! result tells what the store had.
 
+mod deltas;
 mod sizes;
 
 use std::collections::BTreeMap;
@@ -23,6 +25,7 @@ use crate::outcome::{
     RowOutcome, TimedAnswer,
 };
 use crate::woocommerce::parser::is_bundle_type;
+use deltas::ProvenDeltas;
 use sizes::{CallSort, Sizes};
 
 /// Most products in one batch, or on one page.
@@ -44,6 +47,7 @@ pub struct WoocommerceClient {
     rows_max: usize,
     compared: Compared,
     sizes: Mutex<Sizes>,
+    deltas: Mutex<ProvenDeltas>,
 }
 
 /// A product or a variation, or the error for it.
@@ -84,7 +88,14 @@ impl WoocommerceClient {
         let (settings, rows_max) = (WoocommerceSettings::of(api)?, api.rows_max(BATCH_MAX));
         let api = ChannelApi::of_json(&settings.base_url).ok()?;
         let sizes = Mutex::new(Sizes::new());
-        Some(Self { api, settings, rows_max, compared: Compared::default(), sizes })
+        Some(Self {
+            api,
+            settings,
+            rows_max,
+            compared: Compared::default(),
+            sizes,
+            deltas: Mutex::default(),
+        })
     }
 
     /// Makes a call about so many rows, and adapts the size of such calls to its time.
@@ -100,24 +111,56 @@ impl WoocommerceClient {
             .map_err(|_| PushError::Unknown("the answer is no JSON".into()))
     }
 
+    /// Sends one batch. A relative row whose difference the store may have ignored is [`RowOutcome::Untouched`].
     async fn batch(
         &self,
         parent: Option<u64>,
-        wanted: &[(u64, i64)],
+        wanted: &[(u64, QuantityRow)],
     ) -> Result<Vec<RowOutcome>, PushError> {
-        let row = |(id, quantity): &(u64, i64)| json!({ "id": id, "manage_stock": true, "stock_quantity": quantity });
+        let row = |(id, row): &(u64, QuantityRow)| {
+            if row.is_relative {
+                json!({ "id": id, "manage_stock": true, "inventory_delta": row.quantity - row.from })
+            } else {
+                json!({ "id": id, "manage_stock": true, "stock_quantity": row.quantity })
+            }
+        };
         let rows: Vec<Value> = wanted.iter().map(row).collect();
         let call = ApiCall::post(&path(parent)).segment("batch").json(&json!({ "update": rows }));
         let answer = self.call(call, wanted.len(), CallSort::Batch).await?;
         let updated = answer.get("update").and_then(Value::as_array);
         let updated = updated.ok_or_else(|| PushError::Unknown("the answer has no rows".into()))?;
         let of = |id: u64| updated.iter().find(|row| row.get("id") == Some(&json!(id)));
-        let outcome = |(id, quantity): &(u64, i64)| {
+        let outcome = |(id, sent): &(u64, QuantityRow)| {
             // A row without a result may have been set.
             let row = of(*id).and_then(|row| serde_json::from_value::<Product>(row.clone()).ok());
-            row.map_or(RowOutcome::Unknown, |row| row.became(*quantity))
+            row.map_or(RowOutcome::Unknown, |row| row.became(sent, &mut self.deltas.lock()))
         };
         Ok(wanted.iter().map(outcome).collect())
+    }
+
+    /// Sends a batch, and then the quantities of those rows whose differences were not added.
+    async fn write(
+        &self,
+        parent: Option<u64>,
+        wanted: Vec<(u64, QuantityRow)>,
+    ) -> Result<Vec<RowOutcome>, PushError> {
+        let mut outcomes = self.batch(parent, &wanted).await?;
+        let ignored =
+            outcomes.iter_mut().zip(wanted).filter(|(of, _)| **of == RowOutcome::Untouched);
+        let (open, absolute): (Vec<_>, Vec<_>) = ignored
+            .map(|(of, (id, row))| (of, (id, QuantityRow { is_relative: false, ..row })))
+            .unzip();
+        if !absolute.is_empty() {
+            // The first batch may have changed the store, so a refusal of this one proves nothing.
+            let mut results = self.batch(parent, &absolute).await.unwrap_or_default().into_iter();
+            for outcome in open {
+                *outcome = results
+                    .next()
+                    .filter(|of| *of == RowOutcome::Confirmed)
+                    .unwrap_or(RowOutcome::Unknown);
+            }
+        }
+        Ok(outcomes)
     }
 }
 
@@ -165,9 +208,9 @@ impl ReadFirst for WoocommerceClient {
         let (groups, _) = grouped(&places);
         let mut outcomes = vec![RowOutcome::Untouched; rows.len()];
         if let Some((parent, members)) = groups.into_iter().next() {
-            let of = |(place, id): &(usize, u64)| Some((*id, rows.get(*place)?.quantity));
-            let wanted: Vec<(u64, i64)> = members.iter().filter_map(of).collect();
-            for ((place, _), outcome) in members.iter().zip(self.batch(parent, &wanted).await?) {
+            let of = |(place, id): &(usize, u64)| Some((*id, (*rows.get(*place)?).clone()));
+            let wanted: Vec<(u64, QuantityRow)> = members.iter().filter_map(of).collect();
+            for ((place, _), outcome) in members.iter().zip(self.write(parent, wanted).await?) {
                 put(&mut outcomes, *place, outcome);
             }
         }
@@ -264,13 +307,20 @@ impl Product {
         }
     }
 
-    /// The result of a row with this quantity.
-    fn became(&self, quantity: i64) -> RowOutcome {
+    /// The result of a row.
+    fn became(&self, row: &QuantityRow, deltas: &mut ProvenDeltas) -> RowOutcome {
         if let Some(fault) = &self.error {
             return fault.became();
         }
         match (&self.manage_stock, self.stock_quantity.and_then(channels::json::whole_units)) {
-            (Value::Bool(true), Some(shown)) if shown == quantity => RowOutcome::Confirmed,
+            (Value::Bool(true), Some(shown)) if row.is_relative => {
+                if deltas.is_added(self.id, row, shown) {
+                    row.resulted_in(shown)
+                } else {
+                    RowOutcome::Untouched
+                }
+            }
+            (Value::Bool(true), Some(shown)) if shown == row.quantity => RowOutcome::Confirmed,
             // A plugin may have changed the quantity.
             (Value::Bool(true), _) => RowOutcome::Unknown,
             (Value::String(_), _) => RowOutcome::Failed(OF_PARENT.into()),

@@ -10,7 +10,14 @@ fn client(fake: &Fake) -> WoocommerceClient {
         WoocommerceSettings { base_url: fake.url.clone(), consumer_key, consumer_secret };
     let api = ChannelApi::new(&fake.url).unwrap();
     let sizes = Mutex::new(Sizes::new());
-    WoocommerceClient { api, settings, rows_max: 100, compared: Compared::default(), sizes }
+    WoocommerceClient {
+        api,
+        settings,
+        rows_max: 100,
+        compared: Compared::default(),
+        sizes,
+        deltas: Mutex::default(),
+    }
 }
 
 fn row(listing: &str, parent: Option<&str>, from: i64, quantity: i64) -> QuantityRow {
@@ -21,7 +28,7 @@ fn row(listing: &str, parent: Option<&str>, from: i64, quantity: i64) -> Quantit
         settings,
         ..OfferAddress::default()
     };
-    QuantityRow { place, quantity, from }
+    QuantityRow { place, quantity, from, is_relative: false }
 }
 
 /// A store that shows five units of each product, with this answer to a batch.
@@ -255,4 +262,50 @@ async fn a_response_about_other_products_is_retried() {
         Fake::start(move |_: FakeRequest| async move { reply_with(200, other.to_owned()) }).await;
     let outcome = client(&fake).set(&[row("93", None, 5, 4)], "a").await;
     assert!(matches!(outcome, Err(PushError::Refused(why)) if why == OTHER_PRODUCTS));
+}
+
+/// A store that is read at 20 units, and responds to each batch with the next of these quantities.
+async fn store_with_results(results: &'static [i64]) -> Fake {
+    let batches = Arc::new(AtomicU32::new(0));
+    Fake::start(move |asked: FakeRequest| {
+        let product = |units| json!([{ "id": 93, "manage_stock": true, "stock_quantity": units }]);
+        let body = if asked.method == "POST" {
+            let next = usize::try_from(batches.fetch_add(1, Ordering::Relaxed)).unwrap();
+            json!({ "update": product(results[next]) })
+        } else {
+            product(20)
+        };
+        async move { reply_with(200, body.to_string()) }
+    })
+    .await
+}
+
+/// A sale or an edit between the reading and the batch was overwritten. But a store that ignores a difference must not pass
+/// for one in which somebody has typed the opposite.
+#[tokio::test]
+async fn a_relative_row_keeps_what_happened_since_the_reading() {
+    let followed = |read, quantity| RowOutcome::Followed { read, quantity };
+    let (delta, whole) = ("inventory_delta", "stock_quantity");
+    for (quantities, results, last, sent) in [
+        (&[19][..], &[17][..], followed(18, 17), &[(delta, -1)][..]),
+        (&[19], &[43], followed(44, 43), &[(delta, -1)]),
+        (&[0], &[0], RowOutcome::Confirmed, &[(whole, 0)]),
+        (&[21], &[20, 21], RowOutcome::Confirmed, &[(delta, 1), (whole, 21)]),
+        (&[19, 21], &[19, 20], followed(19, 20), &[(delta, -1), (delta, 1)]),
+        (&[19, 90], &[19, 50, 50], RowOutcome::Unknown, &[(delta, -1), (delta, 70), (whole, 90)]),
+    ] {
+        let fake = store_with_results(results).await;
+        let (client, mut outcomes) = (client(&fake), Vec::new());
+        for quantity in quantities {
+            let row = QuantityRow { is_relative: true, ..row("93", None, 20, *quantity) };
+            outcomes = client.set(&[row], "a").await.unwrap().value;
+        }
+        assert_eq!(outcomes, [last]);
+        let posted = fake.asked().into_iter().filter(|asked| asked.method == "POST");
+        let posted: Vec<Value> = posted.map(|asked| asked.json()["update"][0].clone()).collect();
+        let sent = sent
+            .iter()
+            .map(|(field, units)| json!({ "id": 93, "manage_stock": true, *field: units }));
+        assert_eq!(posted, sent.collect::<Vec<_>>());
+    }
 }

@@ -132,8 +132,14 @@ fn set_one(book: &mut OrderBook, row: &Value, (parent, now): (Option<u64>, Milli
         return refused(&format!("woocommerce_rest_{kind}_invalid_id"), "Invalid ID.", 400);
     };
     let quantity = row.get("stock_quantity").filter(|quantity| !quantity.is_null());
-    let units = quantity.map(|quantity| {
-        let whole = payload::units(quantity, book.catalogue.in_tenths.contains(&id));
+    // Source: `prepare_object_for_database` of the controllers of products and of variations.
+    let delta = row.get("inventory_delta").filter(|_| quantity.is_none());
+    let units_of =
+        |quantity: &Value| payload::units(quantity, book.catalogue.in_tenths.contains(&id));
+    let base =
+        delta.and_then(|_| units_of(Posts::of(book, &[id]).document(id)?.get("stock_quantity")?));
+    let units = quantity.or(delta).map(|quantity| {
+        let whole = units_of(quantity).map(|units| units.saturating_add(base.unwrap_or(0)));
         whole.ok_or_else(|| {
             refused("rest_invalid_param", "stock_quantity is not of type integer.", 400)
         })

@@ -248,7 +248,9 @@ impl World {
                 let pushes = intended.iter().any(|next| matches!(next.step, PushStep::Push { .. }));
                 self.in_shadow(channel, pushes);
                 for next in intended {
-                    let PushStep::Push { quantity, from, revision } = next.step else { continue };
+                    let PushStep::Push { quantity, from, revision, .. } = next.step else {
+                        continue;
+                    };
                     let parts = parts(&next.sku);
                     let lowered = parts
                         .into_iter()

@@ -191,7 +191,7 @@ fn take(world: &mut World, m: usize, rows: &[QuantityRow], key: &str) -> Vec<Row
     let outcomes = outcomes(&result);
     let name = market.name.clone();
     for (row, outcome) in rows.iter().zip(&outcomes) {
-        let QuantityRow { place: OfferAddress { sku, .. }, from, quantity } = row;
+        let QuantityRow { place: OfferAddress { sku, .. }, from, quantity, .. } = row;
         world.tell(|| format!("{name} is set: {sku} {from} -> {quantity}: {outcome:?}"));
     }
     if result.is_applied {

@@ -120,6 +120,24 @@ impl StorefrontApi {
         self.call(&settings, set).await
     }
 
+    /// Adds the differences of relative rows, and sets the quantities of the others.
+    async fn add_or_set(&self, rows: Vec<QuantityRow>) -> Result<Vec<RowOutcome>, PushError> {
+        let shop = self.shop;
+        let settings: Vec<_> =
+            rows.iter().map(|row| (offer_at(&row.place), row.quantity)).collect();
+        let set = move |fronts: &mut Storefronts, now: u64| {
+            let set_one = |row: &QuantityRow| {
+                let offer = offer_at(&row.place);
+                let base = fronts.shop(shop).reading(&offer, now).filter(|_| row.is_relative);
+                let quantity = row.quantity + base.map_or(0, |shown| shown - row.from);
+                fronts.set(now, shop, &offer, quantity);
+                row.resulted_in(quantity)
+            };
+            rows.iter().map(set_one).collect()
+        };
+        self.call(&settings, set).await
+    }
+
     /// Compares and sets, all or nothing, once for each key.
     async fn compare_and_set(
         &self,
@@ -209,6 +227,11 @@ impl ReadFirst for StorefrontApi {
     async fn send(&self, rows: &[&QuantityRow]) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
         if rows.is_empty() {
             return Ok(TimedAnswer::now(Vec::new()));
+        } else if rows.iter().any(|row| row.is_relative) {
+            return self
+                .add_or_set(rows.iter().copied().cloned().collect())
+                .await
+                .map(TimedAnswer::now);
         }
         let quantities = rows.iter().map(|row| (offer_at(&row.place), row.quantity));
         let outcomes = self.set_plainly(quantities.collect()).await?;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use cluster::codec;
+use marketplace::ShopKind;
 use marketplace::season::{SKUS, sku_name};
-use marketplace::{SettingManner, ShopKind};
 use oracle::JudgedItem;
 use state::Command;
 use state::command::{ApiRequest, MovementRequest, Movements, StockCount};
@@ -55,14 +55,6 @@ pub(super) async fn work(sim: Sim) {
 
 fn edit(sim: &Sim, world: &mut World, sku: &str) {
     let Some(shop) = EDITED.get(world.any(EDITED.len())).copied().map(shop_of) else { return };
-    // Without compare-and-set, a push overwrites an edit that follows its reading, and no hub can know.
-    let kind = world.fronts().shop(shop).kind;
-    let listing = world.log.head.state.data().listing(kind.name, sku);
-    if kind.shop.setting_manner() != SettingManner::Compares
-        && listing.is_some_and(|of| of.in_flight.is_some())
-    {
-        return;
-    }
     let units = if world.dice.below(2) == 0 {
         DELIVERED_MIN + world.dice.below(40).cast_signed()
     } else {

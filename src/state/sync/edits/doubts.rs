@@ -12,7 +12,7 @@ use crate::limits::{
     ECHO_WITHIN_MS, EDIT_FACTOR_MAX, EDIT_UNITS_MAX, EQUAL_RAISES_MAX, FALLS_TOGETHER_MIN,
     MINUTE_MS, UNREPORTED_TOGETHER_MIN,
 };
-use crate::listing::{Edit, EditDoubt, Listing, Place, Trace};
+use crate::listing::{Edit, EditDoubt, Listing, Place, Trace, UNKNOWN_UNITS_MAX};
 use crate::machine::State;
 use crate::machine::data::Data;
 
@@ -35,7 +35,7 @@ impl RecentEdits {
 /// Returns true if an edit brought back a number of a recent push.
 pub(super) fn is_echo(listing: &Listing, edit: Edit, now: Millis) -> bool {
     listing.traces.recent(now).any(|(trace, _)| {
-        let Trace::Pushed { from, quantity } = trace else { return false };
+        let Trace::Pushed { from, quantity, .. } = trace else { return false };
         edit.marks.typed == Some(quantity) || edit.marks.typed == Some(from) && edit.units > 0
     })
 }
@@ -113,6 +113,10 @@ impl State {
             EditDoubt::Repeated
         } else if units > 0 && known.definition.capabilities().resells_shipped {
             EditDoubt::Orders
+        } else if known.definition.capabilities().adds_differences
+            && listing.lost_push_units().is_some_and(|lost| units.abs() <= lost + UNKNOWN_UNITS_MAX)
+        {
+            EditDoubt::LatePush
         } else {
             return None;
         })

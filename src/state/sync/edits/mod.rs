@@ -18,9 +18,10 @@ use serde::{Deserialize, Serialize};
 use crate::Millis;
 use crate::channel::Definition;
 use crate::limits::{DRIFT_MIN, ECHO_WITHIN_MS, MINUTE_MS};
-use crate::listing::{Difference, Edit, EditDoubt, Listing, ListingKey, Place, Trace};
+use crate::listing::{Difference, Edit, EditDoubt, InFlight, Listing, ListingKey, Place, Trace};
 use crate::machine::data::Data;
 use crate::machine::{State, Work};
+use crate::order::OrderLine;
 
 pub use doubts::RecentEdits;
 
@@ -49,6 +50,24 @@ impl Data {
     #[must_use]
     pub fn edit_mode(&self, channel: &str) -> EditMode {
         self.channels.get(channel).map(|known| known.definition.edit_mode()).unwrap_or_default()
+    }
+
+    /// Returns true if a push is sent as a difference. An overwritten sale would look like a part of an edit.
+    ///
+    /// A lost difference may be added on top of a later push. So the pushes after a lost one are absolute, and so are those of
+    /// split stock, which must never show too much.
+    pub(super) fn is_relative(
+        &self,
+        (key, sku): &Place,
+        listing: &Listing,
+        push: InFlight,
+    ) -> bool {
+        let known = self.channels.get(key.channel()).map(|known| &known.definition);
+        known.is_some_and(|of| {
+            of.edit_mode() != EditMode::Overwrite && of.capabilities().adds_differences
+        }) && push.from.min(push.quantity) > 0
+            && listing.lost_push_units().is_none()
+            && !self.takes_split_stock(sku)
     }
 
     /// The units that stay off sale everywhere until a person decides on the drift of a listing.
@@ -91,6 +110,17 @@ impl State {
         if self.data.edit_mode(place.0.channel()) != EditMode::Overwrite {
             let now = self.data.now;
             self.change_listing(place, |listing| listing.traces.add(trace, now));
+        }
+    }
+
+    /// Notes that a shop has put the freed units of a line back on sale. If no reading shows them, an edit took as many.
+    pub(crate) fn note_restocked(&mut self, channel: &str, line: &OrderLine, whole: u64) {
+        let Some(sku) = line.sku.as_ref().filter(|_| line.implied(whole).net() != line.moved.net())
+        else {
+            return;
+        };
+        for place in self.meant(channel, sku, &line.location, line.listing.as_deref()) {
+            self.trace(&place, Trace::Restocked);
         }
     }
 

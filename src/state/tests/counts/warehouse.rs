@@ -171,7 +171,7 @@ impl Warehouse {
             && let Some(next) = steps.first()
         {
             let (revision, result) = match next.step {
-                PushStep::Push { quantity, from, revision } if from == self.shown => {
+                PushStep::Push { quantity, from, revision, .. } if from == self.shown => {
                     self.shown = quantity;
                     (revision, Settled::Confirmed)
                 }

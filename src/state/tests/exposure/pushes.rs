@@ -61,7 +61,7 @@ impl World {
                 self.read(at);
                 return Ok(());
             }
-            Some(Intended { step: PushStep::Push { quantity, from, revision }, .. }) => {
+            Some(Intended { step: PushStep::Push { quantity, from, revision, .. }, .. }) => {
                 (*quantity, *from, *revision)
             }
         };
@@ -110,7 +110,7 @@ impl World {
         let intent = Command::Intend { channel, epoch, lane: Lane::Normal, skus };
         let (reply, _) = self.node.apply(intent);
         let Reply::Intended(intended) = reply else { panic!("{reply:?}") };
-        let Some(&PushStep::Push { quantity: to, from, revision }) =
+        let Some(&PushStep::Push { quantity: to, from, revision, .. }) =
             intended.first().map(|next| &next.step)
         else {
             return Ok(());

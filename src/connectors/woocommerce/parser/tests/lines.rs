@@ -158,3 +158,16 @@ fn entities_are_decoded() {
         );
     }
 }
+
+// The shop restocks neither a failed order nor one in the trash. Its quantity would then pass for a hidden edit.
+#[test]
+fn only_a_cancellation_counts_as_a_restock() {
+    for status in ["cancelled", "failed", "trash", "processing"] {
+        let mut order =
+            order_of(&json!([{ "id": 1, "product_id": 7, "quantity": 1, "sku": "MUG" }]));
+        order["status"] = json!(status);
+        let facts = facts(said("order.updated", &order));
+        let Fact::Image { traits: Some(traits), .. } = &facts[0] else { panic!("{facts:?}") };
+        assert_eq!(traits.is_restocked, status == "cancelled", "{status}");
+    }
+}
