@@ -36,7 +36,9 @@ pub fn ship_node(body: &[u8], node: &str) -> Result<ManagedPage, String> {
     ManagedPage::of_rows(rows, text(&response, "/meta/nextCursor").map(Into::into), |row| {
         let mut nodes = row.get("nodes").and_then(Value::as_array).into_iter().flatten();
         let here = nodes.find(|stock| text(stock, "/shipNode") == Some(node));
-        let free = here.map_or(Some(0), |stock| stock.pointer("/availToSellQty/amount")?.as_i64());
+        let free = here.map_or(Some(0), |stock| {
+            channels::json::whole_units(stock.pointer("/availToSellQty/amount")?.as_f64()?)
+        });
         ManagedLevel::new(text(row, "/sku"), None, free)
     })
 }
