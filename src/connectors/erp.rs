@@ -55,8 +55,6 @@ pub struct DeliveryPlan {
     pub sent: Vec<DeliveryLine>,
     /// The ids of products by SKU. Other SKUs are looked up by their internal reference.
     pub products: BTreeMap<String, u64>,
-    /// The SKUs of the order's kits.
-    pub kits: Vec<String>,
 }
 
 /// The outcome of that work.

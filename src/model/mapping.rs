@@ -101,7 +101,26 @@ pub struct SkuListing {
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct Component {
     pub sku: String,
+    /// The units in one kit, rounded up.
     pub quantity: i64,
+    /// The exact quantity, if an ERP's bill of materials has a part of a unit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(read_only)]
+    pub exact_quantity: Option<f64>,
+}
+
+impl Component {
+    /// A component of whole units.
+    #[must_use]
+    pub const fn new(sku: String, quantity: i64) -> Self {
+        Self { sku, quantity, exact_quantity: None }
+    }
+
+    /// The exact quantity as text.
+    #[must_use]
+    pub fn amount(&self) -> String {
+        self.exact_quantity.map_or_else(|| self.quantity.to_string(), |exact| exact.to_string())
+    }
 }
 
 /// A channel's id, and the SKU that it stands for.

@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::limits::{INCOMING_REFERENCES_MAX, LEVEL_MAX, QUANTITY_MAX};
-use crate::{Id, Millis, PackedMap, Stamp};
+use crate::{Amount, Id, Millis, PackedMap, Stamp};
 
 /// The levels of one SKU, by location.
 pub type Levels = PackedMap<Id, Level>;
@@ -29,17 +29,29 @@ impl LevelUnits {
     }
 }
 
-/// The quantities of one SKU at one location, in whole units. The first four fields must stay those of `LevelUnits`.
+/// The parts of units that a level has beyond its quantities. Each is at least 0 and below 1.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Remainders {
+    pub(crate) on_hand: Amount,
+    pub(crate) committed: Amount,
+    pub(crate) reserved: Amount,
+}
+
+/// The quantities of one SKU at one location, in whole units. It must begin with the fields of `LevelUnits` and the remainders,
+/// which are read in place.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Level {
     /// Units that are physically there.
     pub on_hand: i64,
     /// Sold and not shipped.
     pub committed: i64,
-    /// Reserved for a time, or [blocked](Self::blocked) by an ERP.
+    /// Reserved for a time, [blocked](Self::blocked) by an ERP, or free only in part.
     pub reserved: i64,
     /// Set aside in quotas, from which nodes grant reservations by themselves, and not granted yet.
     pub escrowed: i64,
+    /// `None` while all its quantities are whole.
+    #[serde(with = "formats::since_4")]
+    pub remainders: Option<Remainders>,
     /// On its way here, by reference.
     pub incoming: BTreeMap<Id, i64>,
     /// Log index of the newest movement that changed `on_hand`; 0 before the first.
@@ -83,6 +95,7 @@ impl Level {
     pub fn is_zero(&self) -> bool {
         (self.on_hand, self.committed, self.reserved, self.escrowed) == (0, 0, 0, 0)
             && self.incoming.is_empty()
+            && self.remainders.is_none()
     }
 
     fn is_within_bounds(&self) -> bool {
@@ -172,9 +185,12 @@ pub struct Comparison {
     pub is_listed: bool,
     /// Movements of others since both last agreed, oldest first.
     pub others: Vec<OtherMovement>,
-    /// The ERP's movements that were rounded since both last agreed. Each may cause a difference of one unit.
+    /// The ERP's part of a unit less the ledger's, at that poll.
     #[serde(with = "formats::since_4")]
-    pub rounded: u32,
+    pub remainder: Amount,
+    /// The lowest and the highest difference that the rounding of the ERP's movements explains, since both last agreed.
+    #[serde(with = "formats::since_4")]
+    pub rounded: Option<[Amount; 2]>,
 }
 
 /// Units that came or left (below zero) without a report of the ERP.
@@ -183,7 +199,7 @@ pub struct OtherMovement {
     /// When.
     pub at: Millis,
     /// The units.
-    pub units: i64,
+    pub units: Amount,
 }
 
 /// The kinds of movement.
@@ -441,8 +457,8 @@ impl Levels {
         let Movement { quantity, arrived, .. } = *movement;
         let reference = movement.reference.as_deref().unwrap_or_default();
         let mut level = self.entry(movement.location.as_str());
-        // Movements do not say why units were blocked.
-        level.erp = None;
+        // Movements do not say why units were blocked, and have no parts of units.
+        (level.erp, level.remainders) = (None, None);
         match movement.kind {
             MovementKind::Hold => level.reserved -= quantity,
             MovementKind::Release => level.reserved += quantity,
@@ -496,21 +512,32 @@ fn arrive(level: &mut Level, reference: &str, quantity: i64) -> i64 {
     arrived
 }
 
-/// An ERP's account of the units that it has of a product at a location. The units of orders are in no field.
+/// An ERP's account of the units that it has of a product at a location.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FreeStock {
-    /// Units that it can still promise, rounded down.
-    pub units: i64,
+    /// Units that it can still promise.
+    pub units: Amount,
     /// Reservations without an order.
     pub reservations: Vec<OpenMove>,
     /// Unreserved units of expired lots.
-    pub expired: i64,
+    pub expired: Amount,
     /// Units that would be free if the product were not archived.
-    pub archived: i64,
-    /// Units of which a part is taken, and reservations beyond the listed ones.
-    pub other: i64,
+    pub archived: Amount,
+    /// Reservations beyond the listed ones, and beyond their whole units.
+    pub other: Amount,
+    /// Set if it has reserved parts of units for orders.
+    pub ordered: Option<OrderedAmount>,
     /// Receipts that it expects.
     pub incoming: Vec<OpenMove>,
+}
+
+/// The stock that the open orders of an ERP take.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OrderedAmount {
+    /// The whole units of their movements. Their lines commit these.
+    pub units: i64,
+    /// The sum of the reserved remainders. Only a kit's line of the same sale commits these.
+    pub remainders: Amount,
 }
 
 /// A movement that an ERP has planned.
@@ -532,9 +559,9 @@ pub struct ErpLevel {
     /// Its account at the last poll, without the movements that were booked since.
     pub free: FreeStock,
     /// The part of the level's reserved units that is blocked.
-    pub blocked: i64,
+    pub blocked: Amount,
     /// Uncommitted units beyond the free ones, at the last poll.
-    pub(crate) excess: i64,
+    pub(crate) excess: Amount,
     /// Since when units are blocked for an unknown reason.
     pub unexplained_since: Option<Millis>,
 }

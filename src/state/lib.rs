@@ -46,6 +46,7 @@
 //! | --- | --- |
 //! | [`queue`] | topics for external workers |
 //! | [`ledger`] | levels and movements |
+//! | `amount` | exact quantities with a part of a unit |
 //! | [`collections`] | containers that are compact and cheap to clone |
 //! | [`limits`] | all bounds |
 #![no_std]
@@ -55,6 +56,7 @@
 extern crate alloc;
 
 pub mod allocation;
+mod amount;
 pub mod audit;
 pub mod changes;
 pub mod channel;
@@ -79,6 +81,7 @@ pub mod sync;
 /// shared by its clones.
 pub use smol_str::SmolStr as Id;
 
+pub use amount::Amount;
 pub use collections::Visitor;
 pub use collections::packed::{Packed, PackedMap, PackedRef};
 pub use command::Command;

@@ -177,15 +177,15 @@ pub(crate) static BUGS: &[Bug] = &[
     Bug {
         breaks: "a kit and its components together show no more than is there",
         file: "src/state/allocation/mod.rs",
-        right: "over.saturating_sub(self.saleable_at(part, None, location, true).max(0))",
-        wrong: "over.min(0)",
+        right: "(over - self.saleable_at(part, None, location, true).positive()).ceil()",
+        wrong: "over.floor().min(0)",
         caught_by: state("scripts::allocation::kits_of_release_0_3"),
     },
     Bug {
         breaks: "the units in the share of a kit are in no other share",
         file: "src/state/allocation/kit_shares.rs",
         right: "self.taken_by_kits(part, location, kits)",
-        wrong: "0",
+        wrong: "Amount::ZERO",
         caught_by: state("kit_shares::a_long_chain_of_kits_comes_to_rest_within_its_stock"),
     },
     Bug {
@@ -219,8 +219,8 @@ pub(crate) static BUGS: &[Bug] = &[
     Bug {
         breaks: "units missing on one channel are on sale on no other",
         file: "src/state/allocation/mod.rs",
-        right: "missing.saturating_add(held)",
-        wrong: "missing.min(0) + held",
+        right: "missing + held",
+        wrong: "missing.min(Amount::ZERO) + held",
         caught_by: state("scripts::readings::a_lost_webhook"),
     },
     Bug {
@@ -380,7 +380,7 @@ pub(crate) static BUGS: &[Bug] = &[
     Bug {
         breaks: "an ERP's count is taken only when two polls agree",
         file: "src/state/erp/comparison.rs",
-        right: "compared.units == units && compared.since <= began",
+        right: "!is_changed && compared.since <= began",
         wrong: "compared.since <= began",
         caught_by: state("scripts::erp::an_erp_is_compared"),
     },

@@ -145,12 +145,12 @@ fn compare(data: &Data, open: &[u64], history: &History) -> Result<Findings, His
                 && level.compared_with(&erp.channel).is_none_or(|of| of.on_hand >= level.on_hand)
             {
                 let (subject, free) =
-                    (FindingSubject::Free(sku.clone(), location.clone()), erp.free.units);
+                    (FindingSubject::Free(sku.clone(), location.clone()), erp.free.units.floor());
                 findings
                     .insert(subject, finding(Defect::FreeDiffers, free, free + erp.unexplained()));
             }
             let (place, committed) = ((sku.clone(), location), level.committed);
-            let ordered = ordered.get(&place).copied().unwrap_or(0);
+            let ordered = ordered.get(&place).map_or(0, |of| of.floor());
             if committed < ordered
                 || committed > ordered
                     && !is_sold_directly(data, history, &place, committed, ordered)?

@@ -4,7 +4,6 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
-use state::Data;
 use state::allocation::Exposures;
 use state::erp::BlockReason;
 use state::ledger::{Booker, Level, Movement};
@@ -14,6 +13,8 @@ use state::listing::ListingKey;
 use state::order::OrderLine;
 use state::skus::SkuPosition;
 use state::stock::Stock;
+use state::stock::kits::amount_in;
+use state::{Amount, Data};
 
 use super::extract::Json;
 use crate::Problem;
@@ -177,7 +178,7 @@ pub(crate) fn stock(data: &Data, index: u64, sku: &str) -> Option<StockDetails> 
 /// The units of a SKU or a kit that were sold at a location and are not there, without pre-orders.
 pub(crate) fn shortfall(data: &Data, sku: &str, location: &str) -> i64 {
     let parts = data.stocked_parts(sku).into_iter();
-    parts.map(|(part, each)| -data.covered_at(&part, location).div_euclid(each)).fold(0, i64::max)
+    parts.map(|(part, each)| -data.covered_at(&part, location).div_floor(each)).fold(0, i64::max)
 }
 
 /// A number that is counted in parts of a whole, to a hundredth.
@@ -188,8 +189,9 @@ pub(crate) fn rounded(parts: i64, whole: f64) -> f64 {
 /// The units of a SKU that an ERP does not call free.
 fn blocked(stock: &Stock) -> Vec<BlockedUnits> {
     let mut found = Vec::new();
-    for (location, erp) in stock.levels.iter().filter_map(|(at, level)| Some((at, level.erp?))) {
-        for (reason, units) in erp.reasons() {
+    for (location, level) in stock.levels.iter() {
+        let Some(erp) = &level.erp else { continue };
+        for (reason, units) in level.block_reasons() {
             let (reason, reference) = match reason {
                 BlockReason::Reserved(reference) => {
                     (BlockedReason::Reserved, Some(reference.into()))
@@ -298,9 +300,6 @@ pub(crate) fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> O
 pub(crate) const DONE: Json<Confirmation> = Json(Confirmation { ok: true });
 
 /// The units of a SKU that one unit of a line takes.
-pub(crate) fn each(line: &OrderLine, sku: &str) -> i64 {
-    if line.parts.is_empty() {
-        return i64::from(line.sku.as_deref() == Some(sku));
-    }
-    line.parts.iter().find(|(part, _)| part == sku).map_or(0, |(_, units)| *units)
+pub(crate) fn each(line: &OrderLine, sku: &str) -> Amount {
+    amount_in(line.sku.as_deref(), &line.parts, sku)
 }

@@ -63,7 +63,7 @@ impl SkuRows {
         if components.iter().any(|(known, _)| *known == component) {
             return Err(format!("the kit has {component:?} in an earlier row too"));
         }
-        components.push((component, row.quantity));
+        components.push((component, row.quantity.into()));
         Ok(())
     }
 

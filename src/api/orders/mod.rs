@@ -478,7 +478,7 @@ pub(super) fn counted(
         *budget -= 1;
         let order = order.get();
         let here = order.lines.iter().filter_map(|(id, line)| {
-            Some(line.committed_at(order.places.get(id)).get(location)? * each(line, sku))
+            Some((each(line, sku) * *line.committed_at(order.places.get(id)).get(location)?).ceil())
         });
         let (units, placed) = (here.sum(), rfc3339(order.placed_at()));
         if units > 0 {

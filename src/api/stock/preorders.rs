@@ -51,8 +51,9 @@ fn queues(data: &Data, sku: &str, ranks: &[u64]) -> Vec<PreorderQueue> {
         for ((channel, id), order) in &orders {
             let here = order.lines.iter().filter_map(|(id, line)| {
                 Some(
-                    line.committed_at(order.places.get(id)).get(location.as_str())?
-                        * each(line, sku),
+                    (each(line, sku)
+                        * *line.committed_at(order.places.get(id)).get(location.as_str())?)
+                    .ceil(),
                 )
             });
             let mut units: i64 = here.sum();

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use axum::extract::State;
-use state::Data;
 use state::ledger::{Movement, MovementKind};
 use state::order::{LinePlaces, OrderLine};
 use state::skus::is_of_merge;
-use state::stock::kits::Parts;
+use state::stock::kits::amount_in;
+use state::{Amount, Data};
 
 use crate::http::extract::{Json, Query};
 use crate::{AdminApi, Problem};
@@ -150,11 +150,15 @@ impl<'a> OwedSearch<'a> {
         match (movement.kind, order) {
             // The sales under a former name say who waits.
             _ if is_of_merge(movement) => {}
-            (MovementKind::Sale, Some(BookedLine { order, id, line, places })) => {
+            // The sale of a part of a unit may be written as a hold of that unit.
+            (
+                MovementKind::Sale | MovementKind::Hold,
+                Some(BookedLine { order, id, line, places }),
+            ) => {
                 let met = (location.clone(), channel.clone(), reference.clone()?);
                 (waiting.order, waiting.line) = (Some(order.into()), Some(id.into()));
                 let here = line.committed_at(places.as_ref()).get(location).copied().unwrap_or(0);
-                let units = here * self.each(line.sku.as_deref(), &line.parts);
+                let units = (amount_in(line.sku.as_deref(), &line.parts, self.sku) * here).ceil();
                 waiting.quantity = if self.met.insert(met) { units } else { 0 };
             }
             (MovementKind::Sale, None) => {
@@ -169,8 +173,9 @@ impl<'a> OwedSearch<'a> {
             (MovementKind::Hold, _) => {
                 let known = self.data.reservations.get(cause)?;
                 let here = known.lines.iter().filter(|line| line.location == *location);
-                let units = here.map(|line| line.held * self.each(Some(&line.sku), &line.parts));
-                let units = units.sum();
+                let units =
+                    here.map(|line| amount_in(Some(&line.sku), &line.parts, self.sku) * line.held);
+                let units = units.sum::<Amount>().ceil();
                 waiting.reservation = Some(cause.clone());
                 let met = (location.clone(), None, cause.clone());
                 waiting.quantity = if self.met.insert(met) { units } else { 0 };
@@ -178,14 +183,6 @@ impl<'a> OwedSearch<'a> {
             _ => {}
         }
         (waiting.quantity > 0).then_some(waiting)
-    }
-
-    /// Units of this SKU in one unit of the sold SKU.
-    fn each(&self, sold: Option<&str>, parts: &Parts) -> i64 {
-        if parts.is_empty() {
-            return i64::from(sold == Some(self.sku));
-        }
-        parts.iter().find(|(part, _)| part == self.sku).map_or(0, |(_, units)| *units)
     }
 }
 

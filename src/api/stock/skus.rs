@@ -129,7 +129,11 @@ fn look(admin: &AdminApi, sku: &str) -> Option<SkuDefinition> {
 /// The components of a kit; none for another SKU.
 pub(crate) fn components(data: &Data, sku: &str) -> Vec<Component> {
     let components = data.kits.components(sku).into_iter().flatten();
-    components.map(|(sku, quantity)| Component { sku: sku.clone(), quantity: *quantity }).collect()
+    let component = |(sku, each): &(String, state::Amount)| Component {
+        exact_quantity: channels::json::number(*each).as_f64().filter(|_| !each.is_whole()),
+        ..Component::new(sku.clone(), each.ceil())
+    };
+    components.map(component).collect()
 }
 
 /// How removed listings are handled.
@@ -175,8 +179,9 @@ pub(crate) async fn put(
         specs.collect()
     });
     let components = wanted.components.map(|parts| {
-        let parts =
-            parts.into_iter().map(|Component { sku, quantity }| (admin.sku(&sku), quantity));
+        let parts = parts
+            .into_iter()
+            .map(|Component { sku, quantity, .. }| (admin.sku(&sku), quantity.into()));
         parts.collect()
     });
     let description =

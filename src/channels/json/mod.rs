@@ -15,6 +15,7 @@ mod size;
 use serde::Deserialize;
 use serde::de::Error as _;
 use serde_json::Value;
+use state::Amount;
 use state::limits::{NAME_LEN_MAX, ORDER_LINES_MAX, QUANTITY_MAX};
 
 pub use any::AnyJson;
@@ -152,6 +153,28 @@ pub fn whole_units(units: f64) -> Option<i64> {
     let in_range = units.abs() <= 1e15;
     // 5.999 999 counts as six, because sums of floats are not exact.
     in_range.then(|| format!("{:.0}", (units + 1e-6).floor()).parse().ok()).flatten()
+}
+
+/// The exact amount in a number. Sums of floats are not exact, so one that is nearly a decimal of five places counts as that.
+#[must_use]
+pub fn amount(units: f64) -> Option<Amount> {
+    const DECIMALS: u32 = 100_000;
+    let whole = whole_units(units)?;
+    let part = (units - (units + 1e-6).floor()).max(0.0);
+    let decimals = part * f64::from(DECIMALS);
+    let part = if (decimals - decimals.round()).abs() < 0.01 {
+        decimals.round() / f64::from(DECIMALS)
+    } else {
+        part
+    };
+    let ticks = whole_units((part * f64::from(u32::try_from(Amount::TICKS).ok()?)).round())?;
+    Some(Amount::from_ticks(ticks.into()) + whole)
+}
+
+/// An amount as a number of JSON.
+#[must_use]
+pub fn number(amount: Amount) -> serde_json::Number {
+    amount.to_string().parse().unwrap_or_else(|_| amount.floor().into())
 }
 
 /// A quantity in millionths of a unit, never negative.

@@ -174,7 +174,7 @@ pub(crate) async fn run_kit(command: KitCommand) -> Result<(), CommandError> {
                 let units =
                     text.rsplit_once('=').and_then(|(sku, units)| Some((sku, units.parse().ok()?)));
                 let (sku, quantity) = units.unwrap_or((text, 1));
-                Component { sku: sku.into(), quantity }
+                Component::new(sku.into(), quantity)
             };
             kit.compose(components.iter().map(component).collect()).await
         }
@@ -192,7 +192,7 @@ pub(crate) async fn run_kit(command: KitCommand) -> Result<(), CommandError> {
 
 fn kit_rows<'a>(kits: impl Iterator<Item = (&'a str, &'a [Component])>) -> Rows {
     let rows = kits.flat_map(|(kit, components)| {
-        components.iter().map(move |part| vec![cell(&kit), cell(&part.sku), cell(&part.quantity)])
+        components.iter().map(move |part| vec![cell(&kit), cell(&part.sku), cell(&part.amount())])
     });
     std::iter::once(headings(&["kit", "component", "quantity"])).chain(rows).collect()
 }

@@ -257,7 +257,7 @@ async fn open(sim: &Sim) {
             SKUS.iter().map(|sku| actors::clients::opening(sku, LOCATION, OPENING)).collect();
         commands.push(actors::clients::opening(RESERVED_SKU, LOCATION, OPENING));
         for (kit, parts) in KITS {
-            let parts = parts.iter().map(|(part, each)| ((*part).to_string(), *each));
+            let parts = parts.iter().map(|(part, each)| ((*part).to_string(), (*each).into()));
             let settings = SkuSettings { components: Some(parts.collect()), ..Default::default() };
             commands.push(codec::encode(&Command::Map { sku: kit.into(), settings }));
         }

@@ -69,22 +69,20 @@ fn step(
 /// The work on an order's delivery, and the version of the ERP's copy that the state has.
 fn plan_of(data: &Data, erp: &str, place: &OrderPlace) -> Option<(DeliveryPlan, Option<u64>)> {
     let order = data.orders.get(place)?.get();
-    let kits = order.lines.values().filter(|line| !line.parts.is_empty() && line.quantity > 0);
-    let kits: Vec<String> = kits.filter_map(|line| line.sku.clone()).collect();
     let OrderDelivery { name, due, sent, .. } = *order.delivery?;
     let (channel, id) = place;
     let origin = match order.name {
         Some(number) => format!("{channel} {number} ({id})"),
         None => format!("{channel} {id}"),
     };
-    let products = due.iter().chain(&sent).map(|line| &line.sku).chain(&kits).filter_map(|sku| {
+    let products = due.iter().chain(&sent).map(|line| &line.sku).filter_map(|sku| {
         let (_, listing) = data.listed_on(erp, sku).next()?;
         Some((sku.clone(), listing.get().spec.id.parse().ok()?))
     });
     let products = products.collect();
     let copy = data.orders.get(&(erp.into(), name.as_str().into()));
     Some((
-        DeliveryPlan { name, origin, due, sent, products, kits },
+        DeliveryPlan { name, origin, due, sent, products },
         copy.map(|copy| copy.get().version()),
     ))
 }

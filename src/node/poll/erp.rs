@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 
 use channels::Understood;
-use channels::kits::{Kit, Product, counted_units};
+use channels::kits::{Kit, Product};
 use channels::poll::PolledRecord;
 use state::command::{Fact, SkuSettings};
 use state::erp::{ErpFact, OnHand};
 use state::machine::versions::Feature;
 use state::stock::kits::Parts;
-use state::{Command, Data, Reply};
+use state::{Amount, Command, Data, Reply};
 
 use super::round::PollRound;
 use super::{PROPOSE_TIMEOUT, Poller};
@@ -47,7 +47,7 @@ fn by_sku<'a>(data: &Data, channel: &str, rows: impl Iterator<Item = &'a OnHand>
         let is_mapped =
             data.listed_on(channel, &sku).any(|(_, of)| of.get().spec.id == row.listing);
         let add = |sum: &mut OnHand| {
-            sum.units = sum.units.saturating_add(row.units);
+            sum.units += row.units;
             if let Some((free, more)) = sum.free.as_mut().zip(row.free.as_ref()) {
                 free.add(more);
             }
@@ -97,13 +97,12 @@ fn change_of(data: &Data, channel: &str, kit: &Kit) -> Option<(String, Result<Pa
     let sku_of = |product: &Product| sku_of(data, channel, product);
     let sku = sku_of(&kit.product)?;
     let parts = kit.parts.clone().and_then(|parts| {
-        let mut sums: BTreeMap<String, i64> = BTreeMap::new();
+        let mut sums: BTreeMap<String, Amount> = BTreeMap::new();
         for (part, units) in parts {
             let name = part.sku.as_ref().unwrap_or(&part.listing);
             let known =
                 sku_of(&part).ok_or(format!("its component {name:?} is no SKU of the ledger"))?;
-            let sum = sums.entry(known).or_default();
-            *sum = sum.saturating_add(counted_units(units));
+            *sums.entry(known).or_default() += channels::json::amount(units).unwrap_or(Amount::MAX);
         }
         Ok(sums.into_iter().collect::<Parts>())
     });
@@ -153,8 +152,6 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let mut faults = Vec::new();
         for kit in &kits {
             let change = self.cluster.look(|state| change_of(state.data(), name, kit));
-            let known = || self.cluster.look(|state| sku_of(state.data(), name, &kit.product));
-            faults.extend(kit.rounding().and_then(|why| Some(format!("{:?}: {why}", known()?))));
             let Some((sku, parts)) = change else { continue };
             let done = match parts {
                 Ok(parts) => self.compose(&sku, parts).await,
@@ -191,7 +188,7 @@ mod tests {
     #[test]
     fn a_kit_follows_its_bill_or_is_named() {
         let mut state = State::default();
-        let kit = Some(vec![("SUGAR".into(), 1)]);
+        let kit = Some(vec![("SUGAR".into(), Amount::ONE)]);
         for (index, sku, components) in [(1, "SUGAR", None), (2, "SET", kit)] {
             let settings = SkuSettings { components, ..SkuSettings::default() };
             state.apply(Stamp { index, now: 1 }, Command::Map { sku: sku.into(), settings });
@@ -200,9 +197,8 @@ mod tests {
         let product = Product { listing: "1".into(), sku: Some("SET".into()) };
         let sugar = Product { listing: "2".into(), sku: Some("SUGAR".into()) };
         let kit = Kit { product: product.clone(), parts: Ok([(sugar, 2.5)].into()) };
-        let rounded = Some(("SET".into(), Ok(vec![("SUGAR".into(), 3)])));
-        assert_eq!(change_of(state.data(), "erp", &kit), rounded);
-        assert!(kit.rounding().unwrap().contains("2.5 of \"SUGAR\""));
+        let exact = Some(("SET".into(), Ok(vec![("SUGAR".into(), Amount::ERP_STEP * 250)])));
+        assert_eq!(change_of(state.data(), "erp", &kit), exact);
         let kit = Kit { product, parts: Err("its bill makes no unit".into()) };
         assert!(matches!(change_of(state.data(), "erp", &kit), Some((_, Err(_)))));
     }

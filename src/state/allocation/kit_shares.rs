@@ -12,11 +12,11 @@ use alloc::vec::Vec;
 
 use super::shares::{PendingShares, SharingListing};
 use super::turns::{Taker, take_in_turns};
-use super::{Mode, Policy};
+use super::{Exposures, Mode, Policy};
 use crate::limits::KITS_OF_SKU_MAX;
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
-use crate::{Data, Id};
+use crate::{Amount, Data, Id};
 
 /// The units of a kit that its listings share, by location.
 pub(crate) type KitUnits = BTreeMap<Id, i64>;
@@ -42,17 +42,20 @@ impl Data {
         } else if let Some(units) = self.kits.shares.get(sku) {
             free.min(units.get(location).copied().unwrap_or(0))
         } else {
-            free - self.taken_by_kits(sku, location, &BTreeSet::new()).min(free.max(0))
+            let taken = self.taken_by_kits(sku, location, &BTreeSet::new());
+            let exact = || self.free_part(sku, location, is_first, &mut Exposures::default());
+            let left = if taken.is_whole() { -taken + free } else { exact() - taken };
+            left.floor().max(free.min(0))
         }
     }
 
     /// The units of a component that are in the shares of its kits, except some.
-    fn taken_by_kits(&self, part: &str, location: &str, except: &BTreeSet<String>) -> i64 {
+    fn taken_by_kits(&self, part: &str, location: &str, except: &BTreeSet<String>) -> Amount {
         let units = |kit: &String| {
             let kits = self.kits.shares.get(kit)?.get(location)?;
-            Some(kits.saturating_mul(self.kits.units_of(kit, part)))
+            Some(self.kits.units_of(kit, part) * *kits)
         };
-        self.kits.containing(part).difference(except).filter_map(units).fold(0, i64::saturating_add)
+        self.kits.containing(part).difference(except).filter_map(units).sum()
     }
 
     /// The kits of a component, and then those of their other components, up to a limit. Adds the components whose kits are all
@@ -121,8 +124,8 @@ impl Data {
                 most: *most,
             });
             let stock = |part: &str| {
-                self.free(part, location, is_first)
-                    .saturating_sub(self.taken_by_kits(part, location, kits))
+                self.free_part(part, location, is_first, &mut Exposures::default())
+                    - self.taken_by_kits(part, location, kits)
             };
             let taken = take_in_turns(&takers.collect::<Vec<_>>(), stock);
             for ((sku, _), units) in demands.iter().zip(taken) {

@@ -21,13 +21,13 @@ use alloc::vec::Vec;
 
 pub use crate::allocation::policy::{Mode, Policy};
 use crate::allocation::shares::portion;
-use crate::allocation::sums::{Placements, narrow, spread};
+use crate::allocation::sums::{Placements, spread};
 use crate::channel::Channel;
 use crate::ledger::{Level, LevelUnits};
 use crate::listing::{Listing, ListingKey};
 use crate::machine::data::Data;
 use crate::machine::versions::Feature;
-use crate::{Id, PackedMap, PackedRef};
+use crate::{Amount, Id, PackedMap, PackedRef};
 
 /// The allocation of one listing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -77,7 +77,7 @@ pub struct Other {
     /// The listing's key.
     pub key: ListingKey,
     /// Units of stock that one unit of the listed SKU takes.
-    pub each: i64,
+    pub each: Amount,
     /// Units that the listing may still sell; `None` while that is unknown.
     pub exposure: Option<i64>,
     /// Units that are missing there and count as sold, although their order has not arrived. Of a listing that shows a
@@ -100,26 +100,27 @@ pub struct Exposures {
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Sum {
+    /// The exposure, in [ticks](Amount::TICKS).
     units: i128,
     /// The units among these that are missing on a channel.
-    missing: i64,
+    missing: Amount,
     /// The units among these that a channel holds.
-    held: i64,
+    held: Amount,
     /// Listings whose exposure is unknown.
     unknown: usize,
 }
 
 impl Sum {
     /// The sum is wider than its terms, so that subtracting one of them is exact.
-    fn of(exposure: Option<i64>, each: i64) -> Self {
-        let units = i128::from(exposure.unwrap_or(0)) * i128::from(each);
-        Self { units, missing: 0, held: 0, unknown: usize::from(exposure.is_none()) }
+    fn of(exposure: Option<i64>, each: Amount) -> Self {
+        let units = i128::from(exposure.unwrap_or(0)) * each.ticks();
+        Self { units, unknown: usize::from(exposure.is_none()), ..Self::default() }
     }
 
-    const fn add(&mut self, other: Self) {
+    fn add(&mut self, other: Self) {
         self.units += other.units;
-        self.missing = self.missing.saturating_add(other.missing);
-        self.held = self.held.saturating_add(other.held);
+        self.missing += other.missing;
+        self.held += other.held;
         self.unknown += other.unknown;
     }
 }
@@ -141,14 +142,19 @@ impl Data {
         self.scarcest(sku, |part| self.available_part(part, location))
     }
 
-    pub(crate) fn available_part(&self, part: &str, location: &str) -> i64 {
-        self.units(part, location).map_or(0, LevelUnits::available)
+    /// The same, with the part of a unit that a component has for its kits.
+    pub(crate) fn available_amount(&self, sku: &str, location: &str) -> Amount {
+        self.spare(sku, location) + self.available(sku, location)
+    }
+
+    pub(crate) fn available_part(&self, part: &str, location: &str) -> Amount {
+        self.spare(part, location) + self.units(part, location).map_or(0, LevelUnits::available)
     }
 
     /// The units of a SKU that a channel may sell from some locations: the available ones, and pre-orders.
     #[must_use]
     pub fn saleable(&self, sku: &str, channel: &str, sources: &[String]) -> i64 {
-        self.saleable_less(sku, channel, sources, |_, _| 0)
+        self.saleable_less(sku, channel, sources, |_, _| Amount::ZERO)
     }
 
     /// The same, less some units of each stocked SKU at each location.
@@ -157,12 +163,11 @@ impl Data {
         sku: &str,
         channel: &str,
         sources: &[String],
-        mut less: impl FnMut(&str, &str) -> i64,
+        mut less: impl FnMut(&str, &str) -> Amount,
     ) -> i64 {
         let at = |(n, location): (usize, &String)| {
             self.scarcest(sku, |part| {
-                self.saleable_at(part, Some(channel), location, n == 0)
-                    .saturating_sub(less(part, location))
+                self.saleable_at(part, Some(channel), location, n == 0) - less(part, location)
             })
         };
         sources.iter().enumerate().map(at).fold(0, i64::saturating_add)
@@ -171,30 +176,38 @@ impl Data {
     /// The units that all channels may sell at a location, less those that they [hold](Listing::held).
     pub(crate) fn free(&self, sku: &str, location: &str, is_first: bool) -> i64 {
         let mut exposures = Exposures::default();
-        self.scarcest(sku, |part| {
-            let held = self.held_at(part, location, &mut exposures);
-            self.saleable_at(part, None, location, is_first).saturating_sub(held)
-        })
+        self.scarcest(sku, |part| self.free_part(part, location, is_first, &mut exposures))
+    }
+
+    /// The same for a stocked SKU, with the part of a unit.
+    fn free_part(
+        &self,
+        part: &str,
+        location: &str,
+        is_first: bool,
+        exposures: &mut Exposures,
+    ) -> Amount {
+        self.saleable_at(part, None, location, is_first) - self.held_at(part, location, exposures)
     }
 
     /// The units of a stocked SKU that channels hold at a location.
-    pub(crate) fn held_at(&self, part: &str, location: &str, exposures: &mut Exposures) -> i64 {
+    pub(crate) fn held_at(&self, part: &str, location: &str, exposures: &mut Exposures) -> Amount {
         self.exposed(part, location, exposures).held
     }
 
     /// The held units, and those that are missing on a channel: they are sold, and their orders are on their way.
-    fn gone_at(&self, part: &str, location: &str, exposures: &mut Exposures) -> i64 {
+    fn gone_at(&self, part: &str, location: &str, exposures: &mut Exposures) -> Amount {
         let Sum { missing, held, .. } = self.exposed(part, location, exposures);
-        missing.saturating_add(held)
+        missing + held
     }
 
     /// Units of a SKU. For a kit, `units_of` its components decide.
-    pub(crate) fn scarcest(&self, sku: &str, mut units_of: impl FnMut(&str) -> i64) -> i64 {
+    pub(crate) fn scarcest(&self, sku: &str, mut units_of: impl FnMut(&str) -> Amount) -> i64 {
         if self.kits.components(sku).is_none() {
-            return units_of(sku);
+            return units_of(sku).floor();
         }
         let parts = self.stocked_parts(sku);
-        parts.iter().map(|(part, each)| units_of(part).div_euclid(*each)).min().unwrap_or(0)
+        parts.iter().map(|(part, each)| units_of(part).div_floor(*each)).min().unwrap_or(0)
     }
 
     /// The level of a SKU at a location.
@@ -307,7 +320,7 @@ impl Data {
         let mut exposures = Exposures::default();
         let unsold = |at: &String| {
             self.scarcest(sku, |part| {
-                self.available_part(part, at).saturating_sub(self.gone_at(part, at, &mut exposures))
+                self.available_part(part, at) - self.gone_at(part, at, &mut exposures)
             })
         };
         listing.expected().is_some_and(|shown| shown < 0)
@@ -414,23 +427,22 @@ impl Data {
             .map(|other| self.tied_up(&other.key, &other.sku).unwrap_or_default())
             .collect();
         let with = || others.iter().zip(&held);
-        let all = |(other, held): (&Other, &TiedUpUnits)| held.units.saturating_mul(other.each);
-        let over = with().map(all).fold(0, i64::saturating_add);
-        let over = over.saturating_sub(self.saleable_at(part, None, location, true).max(0));
+        let all = |(other, held): (&Other, &TiedUpUnits)| other.each * held.units;
+        let over: Amount = with().map(all).sum();
+        let over = (over - self.saleable_at(part, None, location, true).positive()).ceil();
         let kits = |(other, held): (&Other, &TiedUpUnits)| {
-            i128::from(held.of_kit) * i128::from(other.each)
+            (i128::from(held.of_kit) * other.each.ticks() + Amount::TICKS - 1) / Amount::TICKS
         };
         let kits: Vec<i128> = with().map(kits).collect();
         let most = i64::try_from(kits.iter().sum::<i128>()).unwrap_or(i64::MAX);
-        let mut owed = 0_i64;
+        let mut owed = Amount::ZERO;
         let mut given = BTreeMap::new();
         for ((other, held), part) in with().zip(portion(over.min(most), &kits)) {
-            owed = owed.saturating_add(part);
+            owed += part;
             // One unit of a kit may free several of the component. The next listings give up less for that.
-            let units = owed.max(0).unsigned_abs().div_ceil(other.each.unsigned_abs().max(1));
-            let units = i64::try_from(units).unwrap_or(i64::MAX).min(held.of_kit);
+            let units = owed.positive().div_ceil(other.each).min(held.of_kit);
             given.insert((other.sku.clone(), other.key.clone()), units);
-            owed = owed.saturating_sub(units.saturating_mul(other.each));
+            owed -= other.each * units;
         }
         given
     }
@@ -469,9 +481,9 @@ impl Data {
                 if all.unknown > own.unknown {
                     return None;
                 }
-                let left = i128::from(self.saleable_at(&part, None, location, true))
-                    - (all.units - own.units);
-                room = room.min(narrow(left).div_euclid(units));
+                let left =
+                    self.saleable_at(&part, None, location, true).ticks() - (all.units - own.units);
+                room = room.min(Amount::from_ticks(left).div_floor(units));
             }
         }
         Some(if self.is_summed(sources) {
@@ -487,8 +499,8 @@ impl Data {
         *exposures.sums.entry(place).or_insert_with(|| {
             let mut sum = Sum::default();
             for other in self.others(part, location, None) {
-                let missing = other.missing.saturating_mul(other.each);
-                let held = other.held.saturating_mul(other.each);
+                let missing = other.each * other.missing;
+                let held = other.each * other.held;
                 sum.add(Sum { missing, held, ..Sum::of(other.exposure, other.each) });
             }
             sum
@@ -603,8 +615,8 @@ impl Data {
         let in_sums = if places.len() < count { self.overlap_in_sums(sku) } else { 0 };
         let over = |location: &String| {
             let exposed = self.exposed(sku, location, exposures).units;
-            let there = self.scarcest(sku, |part| self.covered_at(part, location));
-            narrow((exposed - i128::from(there.max(0))).max(0))
+            let there = self.covered_at(sku, location).positive();
+            Amount::from_ticks((exposed - there.ticks()).max(0)).ceil()
         };
         places.into_iter().flatten().map(over).fold(in_sums, i64::saturating_add)
     }

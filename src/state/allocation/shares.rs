@@ -130,7 +130,7 @@ impl Data {
     /// The units that a group shares at each of its locations.
     pub(crate) fn supplies_of(&self, sku: &str, parts: &[SharingListing<'_>]) -> Supplies {
         supplies(parts.iter().map(|part| part.sources), |at, is_first| {
-            self.own_supply(sku, at, is_first)
+            self.own_supply(sku, at, is_first).into()
         })
     }
 

@@ -7,6 +7,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::sums::narrow;
+use crate::Amount;
 use crate::stock::kits::Parts;
 
 /// The time between two turns for a size and a weight of 1. All weights up to 8 divide it.
@@ -26,8 +27,9 @@ pub(super) struct Taker {
 }
 
 impl Taker {
+    /// Its largest component, in [ticks](Amount::TICKS).
     fn size(&self) -> i128 {
-        self.parts.iter().map(|(_, each)| i128::from(*each)).max().unwrap_or(1)
+        self.parts.iter().map(|(_, each)| each.ticks()).max().unwrap_or(Amount::TICKS)
     }
 }
 
@@ -46,6 +48,7 @@ impl Turns {
     }
 }
 
+/// A stocked SKU, in [ticks](Amount::TICKS).
 struct Component {
     stock: i128,
     /// The position of each taker, with the units that it needs.
@@ -80,7 +83,7 @@ impl Component {
 }
 
 /// The units of each taker. At equal times the smaller unit has its turn first, and then the earlier taker.
-pub(super) fn take_in_turns(takers: &[Taker], stock: impl Fn(&str) -> i64) -> Vec<i64> {
+pub(super) fn take_in_turns(takers: &[Taker], stock: impl Fn(&str) -> Amount) -> Vec<i64> {
     let mut ranked: Vec<_> = takers.iter().enumerate().collect();
     ranked.sort_by_key(|(_, taker)| taker.size());
     let count = i128::try_from(takers.len()).unwrap_or(1);
@@ -90,15 +93,16 @@ pub(super) fn take_in_turns(takers: &[Taker], stock: impl Fn(&str) -> i64) -> Ve
         let mut least = if taker.parts.is_empty() { 0 } else { i128::from(taker.least) };
         let mut most = if taker.parts.is_empty() { 0 } else { i128::from(taker.most) };
         for (part, each) in &taker.parts {
-            let new = || Component { stock: stock(part).max(0).into(), takers: Vec::new() };
-            let (component, each) = (components.entry(part).or_insert_with(new), i128::from(*each));
+            let new = || Component { stock: stock(part).positive().ticks(), takers: Vec::new() };
+            let (component, each) = (components.entry(part).or_insert_with(new), each.ticks());
             if least > 0 {
                 least = least.min((component.stock - component.taken_before(0, &all)) / each);
             }
             most = most.min(component.stock / each);
             component.takers.push((n, each));
         }
-        let interval = (taker.size() * INTERVAL / i128::from(taker.weight)).max(1) * count;
+        let interval =
+            (taker.size() * INTERVAL / Amount::TICKS / i128::from(taker.weight)).max(1) * count;
         all.get_mut(n)
             .into_iter()
             .for_each(|turns| *turns = Turns { first, interval, least, most });
@@ -129,11 +133,16 @@ mod tests {
 
     fn taker() -> impl Strategy<Value = Taker> {
         let most = prop_oneof![3 => Just(i64::MAX), 1 => 0..9i64];
-        (btree_map("[0-3]", 1..7i64, 1..4), 1..5i64, most).prop_map(|(parts, weight, most)| Taker {
-            parts: parts.into_iter().collect(),
-            weight,
-            least: 0,
-            most,
+        (btree_map("[0-3]", 1..13i64, 1..4), 1..5i64, most).prop_map(|(parts, weight, most)| {
+            Taker {
+                parts: parts
+                    .into_iter()
+                    .map(|(part, halves)| (part, Amount::ERP_STEP * 50 * halves))
+                    .collect(),
+                weight,
+                least: 0,
+                most,
+            }
         })
     }
 
@@ -142,6 +151,7 @@ mod tests {
         #[test]
         fn bisection_gives_the_same_as_single_turns(takers in vec(taker(), 1..7), stock in vec(-3..90i64, 4)) {
             let at = |part: &str| part.parse::<usize>().unwrap();
+            let stock: Vec<Amount> = stock.into_iter().map(Into::into).collect();
             let (mut left, mut units) = (stock.clone(), alloc::vec![0; takers.len()]);
             loop {
                 let able = takers.iter().enumerate().filter(|(n, taker)| {
@@ -150,7 +160,7 @@ mod tests {
                 let next = able.min_by_key(|(n, of)| (i128::from(units[*n] * 12 / of.weight) * of.size(), of.size()));
                 let Some((n, taker)) = next else { break };
                 units[n] += 1;
-                taker.parts.iter().for_each(|(part, each)| left[at(part)] -= each);
+                taker.parts.iter().for_each(|(part, each)| left[at(part)] -= *each);
             }
             prop_assert_eq!(take_in_turns(&takers, |part| stock[at(part)]), units);
         }
@@ -160,13 +170,13 @@ mod tests {
     #[test]
     fn kept_units_come_first_as_far_as_they_are_there() {
         let taker = |each, least| Taker {
-            parts: [("MUG".into(), each)].into(),
+            parts: [("MUG".into(), Amount::from(each))].into(),
             weight: 1,
             least,
             most: i64::MAX,
         };
         let takers = [taker(1, 0), taker(2, 15)];
-        let results = [9, 40, 100, 4 << 60].map(|units| take_in_turns(&takers, |_| units));
+        let results = [9, 40, 100, 4 << 60].map(|units| take_in_turns(&takers, |_| units.into()));
         assert_eq!(results, [[1, 4], [10, 15], [50, 25], [2 << 60, 1 << 60]]);
     }
 }

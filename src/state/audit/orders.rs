@@ -8,7 +8,7 @@ use crate::limits::{CLOCKS_APART_MS, ORDER_KEEP_MS, QUANTITY_MAX, RESERVATION_TT
 use crate::listing::Place;
 use crate::order::{LineImage, Order, OrderLine, OrderTraits};
 use crate::sync::held::UnpaidOrder;
-use crate::{Data, Id, State};
+use crate::{Amount, Data, Id, State};
 
 /// Lets a listed fact replace what an order has. Unlike the intake, it wins against a stored image of the same version.
 fn overlay(order: &mut Order, fact: &Fact, now: u64) {
@@ -157,16 +157,15 @@ impl State {
 impl Data {
     /// The units that the orders of these ranks commit, by SKU and location.
     #[must_use]
-    pub fn ordered_units(&self, ranks: &[u64]) -> BTreeMap<(Id, Id), i64> {
-        let mut sums = BTreeMap::<(Id, Id), i64>::new();
+    pub fn ordered_units(&self, ranks: &[u64]) -> BTreeMap<(Id, Id), Amount> {
+        let mut sums = BTreeMap::<(Id, Id), Amount>::new();
         for (_, order) in ranks.iter().filter_map(|rank| self.orders.entries().at_rank(*rank)) {
             let mut order = order.get();
             self.names.renames.follow_order(&mut order);
             for (id, line) in &order.lines {
                 for (location, units) in line.committed_at(order.places.get(id)) {
                     for (sku, each) in line.takes() {
-                        let sum = sums.entry((sku.into(), Id::from(&location))).or_default();
-                        *sum = sum.saturating_add(units.saturating_mul(each));
+                        *sums.entry((sku.into(), Id::from(&location))).or_default() += each * units;
                     }
                 }
             }

@@ -395,7 +395,7 @@ impl State {
         let ordered = ordered.entry(sku.into()).or_insert_with(|| {
             let open: Vec<u64> = self.order_index.ranks(OrderSet::OpenOf(sku), None).collect();
             let all = self.data.ordered_units(&open).into_iter();
-            all.filter_map(|((of, at), units)| (of == sku).then_some((at, units))).collect()
+            all.filter_map(|((of, at), units)| (of == sku).then_some((at, units.floor()))).collect()
         });
         committed.saturating_sub(ordered.get(location).copied().unwrap_or(0))
     }

@@ -23,7 +23,7 @@ use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
 use crate::stock::booking::Booking;
-use crate::{Id, Millis, Reply};
+use crate::{Amount, Id, Millis, Reply};
 
 /// The units that an ERP has of a product at a location of the ledger.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,8 +34,8 @@ pub struct OnHand {
     pub sku: Option<String>,
     /// The ledger's location.
     pub location: String,
-    /// Units, reserved or not, rounded down.
-    pub units: i64,
+    /// Units, reserved or not.
+    pub units: Amount,
     /// The free units among them, and the reasons why the others are not free.
     #[serde(with = "formats::since_4")]
     pub free: Option<FreeStock>,
@@ -54,25 +54,33 @@ pub enum DifferenceCause {
 
 impl Comparison {
     /// Notes a movement that the ERP did not report.
-    pub(crate) fn note_other(&mut self, at: Millis, units: i64) {
+    pub(crate) fn note_other(&mut self, at: Millis, units: Amount) {
         self.others.push(OtherMovement { at, units });
         if self.others.len() > OTHER_MOVEMENTS_MAX {
             let second = self.others.remove(1);
             if let Some(first) = self.others.first_mut() {
-                first.units = first.units.saturating_add(second.units);
+                first.units += second.units;
             }
         }
     }
 
-    fn others_sum(&self) -> i64 {
-        self.others.iter().map(|other| other.units).fold(0, i64::saturating_add)
+    pub(super) fn others_sum(&self) -> Amount {
+        self.others.iter().map(|other| other.units).sum()
+    }
+
+    /// The ERP's amount less the ledger's, at the last poll.
+    fn difference(&self) -> Amount {
+        self.remainder + self.units
     }
 
     /// The difference, if rounded movements explain it. Movements of others are no part of it, unless the ERP gets them too.
-    fn rounding_error(&self, erp: &Channel) -> Option<i64> {
-        let others = if erp.gets_others() { 0 } else { self.others_sum() };
-        let units = self.units.saturating_add(others);
-        (self.rounded > 0 && units.unsigned_abs() <= u64::from(self.rounded)).then_some(units)
+    fn rounding_error(&self, erp: &Channel) -> Option<Amount> {
+        let others = if erp.gets_others() { Amount::ZERO } else { self.others_sum() };
+        let error = self.difference() + others;
+        // A count in the ledger has whole units, so only the ERP knows the rest.
+        let is_remainder = self.units == 0 && self.others.is_empty() && error != 0;
+        (is_remainder || self.rounded.is_some_and(|[least, most]| (least..=most).contains(&error)))
+            .then_some(error)
     }
 
     const fn is_overruled(&self, erp: &ErpChannel) -> bool {
@@ -102,7 +110,7 @@ impl Level {
     /// The likely cause of its difference from the ERP.
     #[must_use]
     pub fn difference_cause(&self) -> DifferenceCause {
-        match self.compared.as_deref().map_or(0, Comparison::others_sum) {
+        match self.compared.as_deref().map_or(0, |of| of.others_sum().floor()) {
             _ if !self.is_counted => DifferenceCause::Uncounted,
             0 => DifferenceCause::Unknown,
             units => DifferenceCause::OnlyInLedger(units),
@@ -149,8 +157,9 @@ impl State {
         let is_news =
             match level.as_ref().and_then(|level| Some((level, level.compared_with(channel)?))) {
                 Some((level, compared)) => {
-                    (compared.on_hand, compared.units)
-                        != (row.units, row.units.saturating_sub(level.on_hand))
+                    (compared.on_hand, compared.difference())
+                        != (row.units.floor(), row.units - level.exact_on_hand())
+                        || compared.units != row.units.floor().saturating_sub(level.on_hand)
                         || compared.counted.is_some()
                         || compared.rounding_error(known).is_some()
                         || compared.has_lasted(began)
@@ -180,12 +189,14 @@ impl State {
         if self.comparison(channel, &sku, location, |compared| compared.is_overruled(&erp)) {
             self.end_dispute(work, &sku, location);
         }
-        let on_hand = row.units.clamp(-LEVEL_MAX, LEVEL_MAX);
-        let units = on_hand - self.data.on_hand(&sku, location);
+        let on_hand = row.units.floor().clamp(-LEVEL_MAX, LEVEL_MAX);
+        let own = self.data.level(&sku, location).unwrap_or_default().exact_on_hand();
+        let (units, remainder) = (on_hand - own.floor(), row.units.remainder() - own.remainder());
         let (compared, is_same) = self.comparison(channel, &sku, location, |compared| {
-            let is_same = compared.units == units && compared.since <= began;
-            compared.on_hand = on_hand;
-            if compared.units != units {
+            let is_changed = (compared.units, compared.remainder) != (units, remainder);
+            let is_same = !is_changed && compared.since <= began;
+            (compared.on_hand, compared.remainder) = (on_hand, remainder);
+            if is_changed {
                 compared.is_disputed = units != 0 && (compared.is_disputed || !is_pushed);
                 (compared.units, compared.since, compared.is_listed) = (units, now, false);
             }
@@ -194,7 +205,7 @@ impl State {
         let place = (ListingKey::of_location(channel, location), Id::from(sku.as_str()));
         let known = self.data.channels.get(channel);
         let error = known.and_then(|known| compared.rounding_error(known));
-        let (is_rounded, error) = (error.is_some(), error.unwrap_or(0));
+        let (is_rounded, error) = (error.is_some(), error.unwrap_or_default());
         match compared.counted {
             Some(at) if is_same => self.take_count(work, &place, location, at),
             Some(at) if now < at + COUNT_POLLS_MS => self.ask_for_poll(channel, now),
@@ -202,7 +213,9 @@ impl State {
             None if is_rounded && is_same => self.correct_rounding(work, &place, location, error),
             None if is_rounded => self.ask_for_poll(channel, now),
             None if units == 0 => {
-                self.comparison(channel, &sku, location, |compared| compared.others.clear());
+                if remainder == 0 || compared.others_sum().is_whole() {
+                    self.comparison(channel, &sku, location, |compared| compared.others.clear());
+                }
                 self.data.drifts.forget(&place);
             }
             None if compared.has_lasted(began) => {
@@ -262,6 +275,7 @@ impl State {
         (channel, id): (&str, &str),
         (listing, code): (&str, Option<&str>),
         location: &str,
+        is_arrival: bool,
     ) {
         let sku = self.data.names.resolve(channel, Some(listing), code);
         let Some(sku) = sku.filter(|sku| self.data.stock.get(sku.as_str()).is_some()) else {
@@ -270,16 +284,22 @@ impl State {
         if self.told(channel, id).is_none() && self.data.is_comparable(channel, listing, &sku) {
             self.note_told(work, channel, id, true);
             self.comparison(channel, &sku, location, |compared| {
-                compared.rounded = compared.rounded.saturating_add(1);
+                // The ledger lacks up to a unit of it. If a kit's line has booked it, only the ERP's own rounding is left.
+                let [least, most] = compared.rounded.get_or_insert_default();
+                *least -= if is_arrival { Amount::ERP_STEP } else { Amount::ONE };
+                *most += if is_arrival { Amount::ONE } else { Amount::ERP_STEP };
             });
         }
     }
 
     /// Books the units to which the parts of rounded movements add up.
-    fn correct_rounding(&mut self, work: &mut Work, place: &Place, location: &str, units: i64) {
+    fn correct_rounding(&mut self, work: &mut Work, place: &Place, location: &str, error: Amount) {
         let (channel, sku) = (place.0.channel(), place.1.as_str());
+        let own = self.data.level(sku, location).unwrap_or_default().remainders().on_hand;
+        let units = (own + error).floor();
         self.comparison(channel, sku, location, |compared| {
-            (compared.units, compared.rounded) = (compared.units - units, 0);
+            (compared.units, compared.rounded) = (compared.units - units, None);
+            compared.remainder -= error - units;
             compared.is_disputed &= compared.units != 0;
         });
         let cause = alloc::format!("{channel}:stock");
@@ -287,9 +307,10 @@ impl State {
             channel: Some(channel),
             is_reported: true,
             reason: Some("parts of units were moved in the ERP"),
-            ..Booking::new(work, MovementKind::Adjustment, sku, units, location, &cause)
+            ..Booking::new(work, MovementKind::Adjustment, sku, 0, location, &cause)
+                .of_amount(error)
         };
-        if units != 0 && self.book_and_hear(work, &booking).is_ok() {
+        if error != 0 && self.book_and_hear(work, &booking).is_ok() {
             self.data.drifts.forget(place);
         }
     }
@@ -313,11 +334,11 @@ impl State {
         let quantity = self.comparison(channel, sku, location, |compared| {
             // An ERP's times are whole seconds.
             compared.others.retain(|other| other.at / 1_000 > at / 1_000 && !gets_others);
-            let later = compared.others_sum().clamp(-LEVEL_MAX, LEVEL_MAX);
-            let quantity = compared.units + later;
+            let later = compared.others_sum().clamp((-LEVEL_MAX).into(), LEVEL_MAX.into());
+            let quantity = compared.difference() + later;
             // The next poll finds what is left of the difference.
             (compared.units, compared.counted, compared.is_listed) = (0, None, false);
-            compared.rounded = 0;
+            (compared.remainder, compared.rounded) = (Amount::ZERO, None);
             quantity
         });
         let cause = alloc::format!("{channel}:count@{at}");
@@ -326,7 +347,8 @@ impl State {
             is_reported: true,
             reason: Some("the ERP's quantity was taken as the count"),
             occurred: Some(at),
-            ..Booking::new(work, MovementKind::Adjustment, sku, quantity, location, &cause)
+            ..Booking::new(work, MovementKind::Adjustment, sku, 0, location, &cause)
+                .of_amount(quantity)
         };
         // A SKU that must have no stock books nothing.
         let _ = self.admit_stock(work, sku);

@@ -14,7 +14,7 @@ use super::{DeliveryLine, ErpChannel, OrderDelivery};
 use crate::machine::State;
 use crate::machine::data::Data;
 use crate::order::{LineImage, Order, OrderPlace, OrderTraits};
-use crate::{Id, Millis, Reply};
+use crate::{Amount, Id, Millis, Reply};
 
 /// A record of an ERP. The default is none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -185,7 +185,12 @@ impl State {
             return;
         }
         let unknown = copy.lines.into_values().filter_map(|line| {
-            Some(DeliveryLine { sku: line.sku?, location: line.location, wanted: -1, shipped: 0 })
+            Some(DeliveryLine {
+                sku: line.sku?,
+                location: line.location,
+                wanted: -Amount::ONE,
+                shipped: Amount::ZERO,
+            })
         });
         let unknown: Vec<DeliveryLine> = unknown.collect();
         let place: OrderPlace = (channel.into(), id.into());

@@ -11,6 +11,7 @@ use core::cmp::Reverse;
 use serde::{Deserialize, Serialize};
 
 use super::ErpOrigin;
+use crate::Amount;
 use crate::allocation::sums::is_sum;
 use crate::machine::State;
 use crate::machine::data::Data;
@@ -42,9 +43,9 @@ pub struct DeliveryLine {
     /// The ledger's location.
     pub location: String,
     /// Units that are ordered and not cancelled, with the shipped ones; -1 if it is not known how many the ERP has.
-    pub wanted: i64,
+    pub wanted: Amount,
     /// Units that were shipped.
-    pub shipped: i64,
+    pub shipped: Amount,
 }
 
 /// The outcome of the work on a delivery.
@@ -78,9 +79,9 @@ impl OrderDelivery {
     fn change(&mut self, due: Vec<DeliveryLine>) {
         for former in core::mem::replace(&mut self.due, due) {
             if former.among(&self.due).is_none_or(|line| line.wanted != former.wanted) {
-                let shipped = former.among(&self.sent).map_or(0, |line| line.shipped);
+                let shipped = former.among(&self.sent).map_or(Amount::ZERO, |line| line.shipped);
                 self.sent.retain(|line| !line.is_like(&former));
-                self.sent.push(DeliveryLine { wanted: -1, shipped, ..former });
+                self.sent.push(DeliveryLine { wanted: -Amount::ONE, shipped, ..former });
             }
         }
         // Any news of the sale may end the wait.
@@ -136,7 +137,7 @@ pub(super) fn sum<'a>(
     orders: impl Iterator<Item = &'a Order>,
     units: impl Fn(&OrderLine) -> [i64; 2],
 ) -> Vec<DeliveryLine> {
-    let mut sums: BTreeMap<(String, String), [i64; 2]> = BTreeMap::new();
+    let mut sums: BTreeMap<(String, String), [Amount; 2]> = BTreeMap::new();
     for (line, places) in
         orders.flat_map(|of| of.lines.iter().map(|(id, line)| (line, of.places.get(id))))
     {
@@ -149,7 +150,7 @@ pub(super) fn sum<'a>(
                 for (part, each) in parts {
                     let sum = sums.entry((part.clone(), location.clone())).or_default();
                     for (sum, units) in sum.iter_mut().zip(units) {
-                        *sum = sum.saturating_add(units.saturating_mul(*each));
+                        *sum += *each * units;
                     }
                 }
             };
@@ -162,11 +163,8 @@ pub(super) fn sum<'a>(
         }
     }
     let lines = sums.into_iter().filter(|(_, [wanted, _])| *wanted > 0);
-    let line = |((sku, location), [wanted, shipped]): ((String, String), [i64; 2])| DeliveryLine {
-        sku,
-        location,
-        wanted,
-        shipped,
+    let line = |((sku, location), [wanted, shipped]): ((String, String), [Amount; 2])| {
+        DeliveryLine { sku, location, wanted, shipped }
     };
     lines.map(line).collect()
 }
@@ -192,8 +190,7 @@ impl State {
         }
         let of_shop = |(place, _): &&(OrderPlace, Order)| !data.shows_on_hand(&place.0);
         let size = |lines: &Vec<DeliveryLine>| {
-            let all =
-                |of: fn(&DeliveryLine) -> i64| lines.iter().map(of).fold(0, i64::saturating_add);
+            let all = |of: fn(&DeliveryLine) -> Amount| lines.iter().map(of).sum::<Amount>();
             (all(|line| line.shipped), all(|line| line.wanted))
         };
         let asked = orders.iter().filter(of_shop).map(|(_, order)| asked_by(data, order));
@@ -214,8 +211,9 @@ impl State {
             });
             let mut due = core::mem::take(&mut asked);
             for line in &mut due {
-                let gone = line.among(&delivery.before).map_or(0, |gone| gone.shipped);
-                (line.wanted, line.shipped) = (line.wanted - gone, (line.shipped - gone).max(0));
+                let gone = line.among(&delivery.before).map_or(Amount::ZERO, |gone| gone.shipped);
+                (line.wanted, line.shipped) =
+                    (line.wanted - gone, (line.shipped - gone).positive());
             }
             due.retain(|line| line.wanted > 0);
             delivery.change(due);

@@ -13,12 +13,13 @@ use alloc::vec::Vec;
 
 use super::OnHand;
 use crate::channel::connections::Stage;
-use crate::ledger::{ErpLevel, FreeStock, Level, MovementKind, OpenMove};
+use crate::ledger::{Comparison, ErpLevel, FreeStock, Level, MovementKind, OpenMove};
 use crate::limits::{LEVEL_MAX, OPEN_MOVES_MAX};
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
+use crate::order::{Order, OrderSet};
 use crate::stock::booking::Booking;
-use crate::{Id, Millis};
+use crate::{Amount, Id, Millis};
 
 /// The reason for blocked units.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,10 +43,15 @@ fn sum(moves: &[OpenMove]) -> i64 {
 impl FreeStock {
     /// Adds another product of the same SKU.
     pub fn add(&mut self, more: &Self) {
-        self.units = self.units.saturating_add(more.units);
-        self.expired = self.expired.saturating_add(more.expired);
-        self.archived = self.archived.saturating_add(more.archived);
-        self.other = self.other.saturating_add(more.other);
+        self.units += more.units;
+        self.expired += more.expired;
+        self.archived += more.archived;
+        self.other += more.other;
+        if let Some(more) = more.ordered {
+            let own = self.ordered.get_or_insert_default();
+            (own.units, own.remainders) =
+                (own.units.saturating_add(more.units), own.remainders + more.remainders);
+        }
         self.reservations.extend_from_slice(&more.reservations);
         self.incoming.extend_from_slice(&more.incoming);
         self.shorten();
@@ -55,45 +61,22 @@ impl FreeStock {
     pub fn shorten(&mut self) {
         let rest =
             |moves: &mut Vec<OpenMove>| sum(&moves.split_off(moves.len().min(OPEN_MOVES_MAX)));
-        self.other = self.other.saturating_add(rest(&mut self.reservations));
+        self.other += rest(&mut self.reservations);
         let units = rest(&mut self.incoming);
         self.incoming.extend((units > 0).then(|| OpenMove { units, ..OpenMove::default() }));
     }
 
     /// Units that are blocked whatever the ledger has committed.
-    fn taken(&self) -> i64 {
-        sum(&self.reservations).saturating_add(self.expired).saturating_add(self.other)
+    fn taken(&self) -> Amount {
+        self.expired + self.other + sum(&self.reservations)
     }
 }
 
 impl ErpLevel {
-    /// The blocked units by reason.
-    #[must_use]
-    pub fn reasons(&self) -> Vec<(BlockReason<'_>, i64)> {
-        let FreeStock { reservations, expired, archived, other, .. } = &self.free;
-        let reserved =
-            reservations.iter().map(|of| (BlockReason::Reserved(&of.reference), of.units));
-        let others = [
-            (BlockReason::Expired, *expired),
-            (BlockReason::Other, *other),
-            (BlockReason::Archived, *archived),
-            (BlockReason::Unexplained, self.blocked),
-        ];
-        let mut rest = self.blocked;
-        let parts = reserved.chain(others).filter_map(|(reason, units)| {
-            let units = units.min(rest);
-            (units > 0).then(|| {
-                rest -= units;
-                (reason, units)
-            })
-        });
-        parts.collect()
-    }
-
     /// Units that are blocked for an unknown reason.
     #[must_use]
     pub fn unexplained(&self) -> i64 {
-        self.blocked.saturating_sub(self.free.taken().saturating_add(self.free.archived)).max(0)
+        (self.blocked - self.free.taken() - self.free.archived).floor().max(0)
     }
 
     /// Adds the level of a SKU that is merged into this one.
@@ -106,8 +89,32 @@ impl ErpLevel {
 impl Level {
     /// The part of its reserved units that an ERP does not call free.
     #[must_use]
-    pub fn blocked(&self) -> i64 {
-        self.erp.as_ref().map_or(0, |erp| erp.blocked)
+    pub fn blocked(&self) -> Amount {
+        self.erp.as_ref().map_or(Amount::ZERO, |erp| erp.blocked)
+    }
+
+    /// The blocked units by reason. A unit that is free only in part counts as [`BlockReason::Other`].
+    #[must_use]
+    pub fn block_reasons(&self) -> Vec<(BlockReason<'_>, i64)> {
+        let Some(erp) = self.erp.as_deref() else { return Vec::new() };
+        let FreeStock { reservations, expired, archived, .. } = &erp.free;
+        let reserved =
+            reservations.iter().map(|of| (BlockReason::Reserved(&of.reference), of.units));
+        let others = [
+            (BlockReason::Expired, expired.floor()),
+            (BlockReason::Archived, (erp.blocked - erp.free.taken()).min(*archived).floor()),
+            (BlockReason::Unexplained, erp.unexplained()),
+            (BlockReason::Other, i64::MAX),
+        ];
+        let mut rest = self.reserved - (self.exact_reserved() - erp.blocked).ceil();
+        let parts = reserved.chain(others).filter_map(|(reason, units)| {
+            let units = units.min(rest);
+            (units > 0).then(|| {
+                rest -= units;
+                (reason, units)
+            })
+        });
+        parts.collect()
     }
 
     /// The changes of its incoming units that make them follow an ERP, by reference. Other references stay.
@@ -167,11 +174,21 @@ impl State {
         // The ledger's surplus is for sale if it is pushed, if a person said that it is right, or until the opening count.
         let is_doubted = compared.is_some_and(|compared| compared.is_disputed)
             && data.connections.stage(channel) == Stage::Done;
-        let on_hand = if is_doubted { level.on_hand } else { level.on_hand.min(row.units) };
-        let excess = on_hand.saturating_sub(level.committed).saturating_sub(free.units.max(0));
-        let (taken, excess) = (free.taken(), excess.max(0));
-        let confirmed = taken.saturating_add(free.archived).max(last.excess).max(last.blocked);
-        let blocked = taken.max(excess.min(confirmed)).clamp(0, level.on_hand.max(0));
+        let own = level.exact_on_hand();
+        if let Some(ordered) = free.ordered.take() {
+            // A shop may have shipped a kit whose delivery is still open in the ERP.
+            let shipped =
+                row.units - own + compared.map(Comparison::others_sum).unwrap_or_default();
+            let counted = self.committed_with_erp(&sku, &row.location) + shipped.positive();
+            free.other += (ordered.remainders - (counted - ordered.units).positive()).positive();
+        }
+        // A part of a unit that has left the ERP stays blocked until the comparison has booked it.
+        let is_rounded = compared.is_some_and(|of| of.units == 0 && of.rounded.is_some());
+        let on_hand = if is_doubted || is_rounded { own } else { own.min(row.units) };
+        let excess = on_hand - level.exact_committed() - free.units.positive();
+        let (taken, excess) = (free.taken(), excess.positive());
+        let confirmed = (taken + free.archived).max(last.excess).max(last.blocked);
+        let blocked = taken.max(excess.min(confirmed)).min(own).positive();
         let is_needed = blocked > 0 || excess > 0 || !free.incoming.is_empty();
         let mut next =
             ErpLevel { channel: channel.into(), free, blocked, excess, unexplained_since: None };
@@ -180,6 +197,22 @@ impl State {
         }
         let next = is_needed.then_some(next);
         (!level.follows(next.as_ref())).then_some((sku, next))
+    }
+
+    /// The amount that those sales commit which an ERP has too.
+    fn committed_with_erp(&self, sku: &str, location: &str) -> Amount {
+        let is_in_erp = |order: Order| {
+            order.erp.is_some() || order.same_sale.iter().any(|of| self.data.shows_on_hand(&of.0))
+        };
+        let open = self.order_index.ranks(OrderSet::OpenOf(sku), None).filter(|rank| {
+            self.data
+                .orders
+                .entries()
+                .at_rank(*rank)
+                .is_some_and(|(_, order)| is_in_erp(order.get()))
+        });
+        let mut all = self.data.ordered_units(&open.collect::<Vec<_>>());
+        all.remove(&(sku.into(), location.into())).unwrap_or_default()
     }
 
     /// Makes a level follow a row of a poll that began at this time, after its comparison.
@@ -220,17 +253,18 @@ impl State {
         (sku, location): (&str, &str),
         next: Option<ErpLevel>,
     ) {
-        let before = self.data.level(sku, location).map_or(0, |level| level.blocked());
-        let (kind, units, reason) = match next.as_ref().map_or(0, |next| next.blocked) - before {
-            more @ 1.. => (MovementKind::Hold, more, "not free in the ERP"),
-            more => (MovementKind::Release, -more, "no longer blocked by the ERP"),
-        };
+        let before = self.data.level(sku, location).unwrap_or_default().blocked();
+        let (kind, units, reason) =
+            match next.as_ref().map_or(Amount::ZERO, |next| next.blocked) - before {
+                more if more > 0 => (MovementKind::Hold, more, "not free in the ERP"),
+                more => (MovementKind::Release, -more, "no longer blocked by the ERP"),
+            };
         let cause = alloc::format!("{channel}:stock");
         let booking = Booking {
             channel: Some(channel),
             is_reported: true,
             reason: Some(reason),
-            ..Booking::new(work, kind, sku, units, location, &cause)
+            ..Booking::new(work, kind, sku, 0, location, &cause).of_amount(units)
         };
         if units == 0 || self.write_lines(work, &booking).is_ok() {
             self.stock_mut(sku).levels.entry(location).erp = next.map(Into::into);
@@ -247,7 +281,7 @@ impl State {
         let Some(mut next) = own.cloned() else { return };
         let channel = next.channel.clone();
         if left < 0 {
-            next.blocked = next.blocked.max(next.free.taken().min(level.on_hand));
+            next.blocked = next.blocked.max(next.free.taken().min(level.exact_on_hand()));
             return self.block(work, &channel, (sku, location), Some(next));
         }
         let mut ended = 0;
@@ -256,8 +290,10 @@ impl State {
             reservation.units -= ended;
         }
         // Blocked units may have left otherwise, as when an expired lot is scrapped. They are no shortfall.
-        let released = ended.max((-level.available()).min(left)).min(next.blocked);
-        (next.blocked, next.excess) = (next.blocked - released, (next.excess - released).max(0));
+        let released =
+            (-level.exact_available()).min(left.into()).max(ended.into()).min(next.blocked);
+        (next.blocked, next.excess) =
+            (next.blocked - released, (next.excess - released).positive());
         if released > ended {
             self.ask_for_poll(&channel, work.stamp.now);
         }

@@ -25,13 +25,13 @@ use serde::{Deserialize, Serialize};
 use crate::Millis;
 use crate::order::{LineImage, OrderTraits};
 
-pub use crate::ledger::{ErpLevel, FreeStock, OpenMove};
+pub use crate::ledger::{ErpLevel, FreeStock, OpenMove, OrderedAmount};
 pub use comparison::{DifferenceCause, OnHand};
 pub use database::{DatabaseEvent, DatabaseStage, ErpDatabase, RecordMark, RecordMarks};
 pub use delivery::{DeliveryLine, DeliveryReport, OrderDelivery};
 pub use free::BlockReason;
 pub use one_sided::{OneSided, OneSidedUnits};
-pub use order::{ErpImage, ErpOrder, ErpOrigin, LineLocation, OrderMove};
+pub use order::{ErpImage, ErpOrder, ErpOrigin, LineLocation, LineRemainders, OrderMove};
 
 /// An event that only an ERP reports.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,6 +72,8 @@ pub enum ErpFact {
         sku: Option<String>,
         /// The ledger's location.
         location: String,
+        /// True if the goods arrived there. Otherwise they left.
+        is_arrival: bool,
     },
     /// A whole poll had no quantity for these levels, by SKU and location, although they [follow the ERP](ErpLevel).
     #[serde(rename = "since 4: Unreported")]

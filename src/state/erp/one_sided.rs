@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::delivery::{asked_by, sum};
 use super::{DeliveryLine, ErpOrigin};
+use crate::Amount;
 use crate::machine::State;
 use crate::machine::versions::Feature;
 use crate::order::{Order, OrderLine, OrderPlace};
@@ -29,21 +30,21 @@ pub enum OneSided {
 pub struct OneSidedUnits {
     /// The event.
     pub event: OneSided,
-    /// Above 0. A kit counts as its components.
+    /// Above 0. A kit counts as its components, each rounded up.
     pub units: i64,
     /// True if the ERP has a connector's copy, and no delivery. The connector may still report the event.
     pub is_copied: bool,
 }
 
 /// The wanted and the shipped units by SKU.
-type Totals = BTreeMap<String, [i64; 2]>;
+type Totals = BTreeMap<String, [Amount; 2]>;
 
 fn totals<'a>(lines: impl IntoIterator<Item = &'a DeliveryLine>) -> Totals {
     let mut totals = Totals::new();
     for line in lines {
         let [wanted, shipped] = totals.entry(line.sku.clone()).or_default();
-        *wanted = wanted.saturating_add(line.wanted);
-        *shipped = shipped.saturating_add(line.shipped);
+        *wanted += line.wanted;
+        *shipped += line.shipped;
     }
     totals
 }
@@ -103,13 +104,21 @@ impl State {
                     [units.sold - units.cancelled - returns * units.returned, units.fulfilled]
                 })
             };
-            totals(&in_erp().flat_map(of_order).collect::<Vec<_>>())
+            let parts = in_erp().flat_map(Order::erp_remainders).map(|(line, part)| DeliveryLine {
+                sku: line.sku.clone().unwrap_or_default(),
+                location: line.location.clone(),
+                wanted: part.wanted - part.returned * returns,
+                shipped: part.shipped,
+            });
+            totals(&in_erp().flat_map(of_order).chain(parts).collect::<Vec<_>>())
         });
         let asked = totals(&asked);
-        let total = |units: fn([i64; 2], [i64; 2]) -> i64, in_erp: &Totals| {
+        let total = |units: fn([Amount; 2], [Amount; 2]) -> Amount, in_erp: &Totals| {
             let of = |totals: &Totals, sku| totals.get(sku).copied().unwrap_or_default();
-            let all = skus.iter().map(|sku| units(of(&asked, sku), of(in_erp, sku)).max(0));
-            all.fold(0, i64::saturating_add)
+            let all = skus.iter().map(|sku| units(of(&asked, sku), of(in_erp, sku)));
+            all.filter(|units| *units >= Amount::ERP_STEP)
+                .map(Amount::ceil)
+                .fold(0, i64::saturating_add)
         };
         let (has_shipped, is_elsewhere) =
             (traits().any(|erp| erp.has_shipped), traits().any(|erp| erp.ships_elsewhere));

@@ -6,13 +6,13 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Millis;
 use crate::command::{StockMove, Text};
 use crate::ledger::MovementKind;
 use crate::limits;
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
-use crate::order::{LineImage, Order, OrderPlace, OrderTraits, Removal};
+use crate::order::{LineImage, Order, OrderLine, OrderPlace, OrderTraits, Removal};
+use crate::{Amount, Millis};
 
 /// What an ERP says about an order in one image, besides its lines.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +39,20 @@ pub struct ErpOrder {
     /// True if a supplier, or a warehouse that the ledger lacks, ships some of its goods. Its lines leave these out.
     #[serde(with = "formats::since_4")]
     pub ships_elsewhere: bool,
+    /// The parts of units that its lines leave out, by the ERP's id of the product.
+    #[serde(with = "formats::since_4")]
+    pub remainders: BTreeMap<String, LineRemainders>,
+}
+
+/// The sums of the parts of units of some movements. No line books them: they tell how many kits an order has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LineRemainders {
+    /// Those of the shipments, done or not.
+    pub wanted: Amount,
+    /// Those of the shipments that are done.
+    pub shipped: Amount,
+    /// Those of the returns.
+    pub returned: Amount,
 }
 
 /// Who made an order in an ERP.
@@ -89,6 +103,15 @@ impl Order {
     #[must_use]
     pub fn is_marked(&self) -> bool {
         self.erp.as_ref().is_some_and(|erp| erp.origin != ErpOrigin::Unmarked)
+    }
+
+    /// The parts of units of each product, with its first line.
+    pub(crate) fn erp_remainders(&self) -> impl Iterator<Item = (&OrderLine, LineRemainders)> {
+        self.erp.iter().flat_map(|erp| &erp.remainders).filter_map(|(product, part)| {
+            let is_own =
+                |line: &&OrderLine| line.listing.as_ref() == Some(product) && line.sku.is_some();
+            Some((self.lines.values().find(is_own)?, *part))
+        })
     }
 
     /// Returns true if the order has committed the goods of a line, as themselves or as the components of a kit.
@@ -210,6 +233,11 @@ impl State {
         }
         if !is_newest && order.erp.is_some() {
             return;
+        }
+        let known = order.erp.iter().flat_map(|erp| &erp.remainders);
+        if image.order.origin != ErpOrigin::Delivery && known.ne(&image.order.remainders) {
+            // Only a poll takes the parts of units of the ERP's own sales off sale.
+            self.ask_for_poll(channel, work.stamp.now);
         }
         order.erp = Some(image.order.clone().into());
         for LineLocation { line: id, location, units } in &image.locations {

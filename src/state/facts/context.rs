@@ -3,10 +3,10 @@
 use alloc::collections::BTreeSet;
 
 use super::Cause;
-use crate::Millis;
 use crate::ledger::MovementKind;
 use crate::order::{CloseAs, OrderLine};
 use crate::stock::booking::Booking;
+use crate::{Amount, Millis};
 
 /// A line of an order: the channel's ids of the order and of the line.
 pub(super) type LineId<'a> = (&'a str, &'a str);
@@ -59,6 +59,7 @@ impl<'a> OrderContext<'a> {
             sku: line.sku.as_deref().unwrap_or_default(),
             parts: &line.parts,
             quantity,
+            remainder: Amount::ZERO,
             location: &line.location,
             to_location: None,
             channel: Some(self.cause.channel),

@@ -4,6 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use crate::Amount;
 use crate::erp::{ErpOrder, ErpOrigin, OrderDelivery};
 use crate::limits::{COPIED_WITHIN_MS, ORIGINAL_NUMBERS_MAX, SALE_ORDERS_MAX};
 use crate::machine::State;
@@ -147,12 +148,14 @@ impl State {
     }
 
     /// Adds up lines by SKU. A kit counts as its components, because a connector may copy it as either.
-    fn goods(&self, lines: impl Iterator<Item = (Option<String>, i64)>) -> BTreeMap<String, i64> {
-        let mut goods: BTreeMap<String, i64> = BTreeMap::new();
+    fn goods(
+        &self,
+        lines: impl Iterator<Item = (Option<String>, i64)>,
+    ) -> BTreeMap<String, Amount> {
+        let mut goods: BTreeMap<String, Amount> = BTreeMap::new();
         for (sku, units) in lines {
             for (part, each) in sku.iter().flat_map(|sku| self.data.kits.parts(sku)) {
-                let sum = goods.entry(part).or_default();
-                *sum = sum.saturating_add(units.saturating_mul(each));
+                *goods.entry(part).or_default() += each * units;
             }
         }
         goods

@@ -5,11 +5,12 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use crate::Amount;
 use crate::machine::{State, Work};
 use crate::order::{Order, OrderLine, OrderPlace};
 
 /// Units by SKU. A kit counts as its components.
-type Goods = BTreeMap<String, i64>;
+type Goods = BTreeMap<String, Amount>;
 
 /// Adds some units of a line, of which `shipped` have left.
 fn add(goods: &mut Goods, line: &OrderLine, units: i64, shipped: i64) {
@@ -17,8 +18,7 @@ fn add(goods: &mut Goods, line: &OrderLine, units: i64, shipped: i64) {
     let own = (line.takes(), units - others().map(|(_, units)| units).sum::<i64>());
     for (parts, units) in others().map(|(other, units)| (other.takes(), units)).chain([own]) {
         for (sku, each) in parts {
-            let sum = goods.entry(sku).or_default();
-            *sum = sum.saturating_add(units.saturating_mul(each));
+            *goods.entry(sku).or_default() += each * units;
         }
     }
 }
@@ -30,6 +30,10 @@ impl State {
         let mut ordered: BTreeMap<&str, Goods> = BTreeMap::new();
         let (mut taken, mut shipped, mut ships) = (Goods::new(), Goods::new(), false);
         for ((channel, _), order) in orders.iter() {
+            for (line, part) in order.erp_remainders() {
+                let own = ordered.entry(channel).or_default();
+                *own.entry(line.sku.clone().unwrap_or_default()).or_default() += part.wanted;
+            }
             for line in order.lines.values().filter(|line| line.sku.is_some()) {
                 let (own, due) = (line.decided(order.whole), line.due(order.whole));
                 add(
@@ -47,9 +51,10 @@ impl State {
         let is_stocked = |sku: &str| self.data.is_established(sku) && !self.data.is_stockless(sku);
         let [takes_more, ships_more] = [taken, shipped].map(|goods| {
             let lacks = |own: &Goods| {
-                goods
-                    .iter()
-                    .any(|(sku, units)| units > own.get(sku).unwrap_or(&0) && is_stocked(sku))
+                goods.iter().any(|(sku, units)| {
+                    *units >= own.get(sku).copied().unwrap_or_default() + Amount::ERP_STEP
+                        && is_stocked(sku)
+                })
             };
             !ordered.is_empty() && ordered.values().all(lacks)
         });

@@ -5,7 +5,6 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::context::OrderContext;
-use crate::Millis;
 use crate::allocation::sums::{Router, is_sum};
 use crate::ledger::MovementKind;
 use crate::machine::data::Data;
@@ -13,6 +12,7 @@ use crate::machine::{State, Work};
 use crate::order::drawn::by_location;
 use crate::order::{CloseAs, DrawnUnits, LinePlaces, LineUnits, Order, OrderLine};
 use crate::stock::booking::Booking;
+use crate::{Amount, Millis};
 
 /// The lines of an order whose sites have changed, each with the units that the ledger has of it.
 pub(super) type ChangedLines = BTreeMap<String, Vec<DrawnUnits>>;
@@ -30,7 +30,7 @@ impl Data {
         order: &Order,
         lines: &ChangedLines,
     ) -> BTreeMap<String, String> {
-        let mut needs: BTreeMap<String, BTreeMap<String, i64>> = BTreeMap::new();
+        let mut needs: BTreeMap<String, BTreeMap<String, Amount>> = BTreeMap::new();
         for id in lines.keys() {
             let Some((line, places)) = order.lines.get(id).zip(order.places.get(id)) else {
                 continue;
@@ -40,11 +40,11 @@ impl Data {
                 let more = wanted.sold() - places.drawn_for(&site).sold();
                 for (part, each) in line.takes().into_iter().filter(|_| more > 0) {
                     let sum = needs.entry(site.clone()).or_default().entry(part).or_default();
-                    *sum = sum.saturating_add(more.saturating_mul(each));
+                    *sum += each * more;
                 }
             }
         }
-        let whole = |(site, parts): (String, BTreeMap<String, i64>)| {
+        let whole = |(site, parts): (String, BTreeMap<String, Amount>)| {
             let mut router = Router::new(
                 self,
                 channel,

@@ -297,8 +297,14 @@ impl State {
                     self.follow_free(work, cause.channel, row, *began);
                 }
             }
-            ErpFact::Rounded { id, listing, sku, location } => {
-                self.note_rounded(work, (cause.channel, id), (listing, sku.as_deref()), location);
+            ErpFact::Rounded { id, listing, sku, location, is_arrival } => {
+                self.note_rounded(
+                    work,
+                    (cause.channel, id),
+                    (listing, sku.as_deref()),
+                    location,
+                    *is_arrival,
+                );
             }
             ErpFact::Unreported(levels) => {
                 for (sku, location) in levels {

@@ -200,15 +200,16 @@ impl State {
         line: &OrderLine,
         (kind, units, location): (MovementKind, i64, &str),
     ) {
-        let Some(sku) = line.sku.clone().filter(|_| units != 0) else { return };
-        let parts = if line.parts.is_empty() { alloc::vec![(sku, 1)] } else { line.parts.clone() };
-        for (part, each) in parts {
+        if units == 0 || line.sku.is_none() {
+            return;
+        }
+        for (part, each) in line.takes() {
             let booking = Booking {
                 sku: &part,
                 parts: &[],
                 location,
                 reason: Some("the channel names another of its places"),
-                ..context.booking((order, id), line, kind, units.saturating_mul(each))
+                ..context.booking((order, id), line, kind, 0).of_amount(each * units)
             };
             // A level at its limit stays as it is. Somebody must count it in any case.
             if !context.is_by_site && self.book_dated(work, &booking, line).is_err() {

@@ -181,12 +181,9 @@ impl State {
                         location,
                         reason: Some("the order line was shipped as another product"),
                         occurred: line.goods_time(),
-                        ..context.booking(
-                            id,
-                            line,
-                            MovementKind::Adjustment,
-                            units.saturating_mul(*each),
-                        )
+                        ..context
+                            .booking(id, line, MovementKind::Adjustment, 0)
+                            .of_amount(*each * units)
                     };
                     // A level at its limit stays as it is. Somebody must count it in any case.
                     if self.book(work, &booking).is_ok() {

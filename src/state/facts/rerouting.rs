@@ -7,6 +7,7 @@ use core::cmp::Reverse;
 
 use super::context::OrderContext;
 use super::{Cause, next_letter};
+use crate::Amount;
 use crate::allocation::sums::{Reach, Router};
 use crate::ledger::MovementKind;
 use crate::limits::MOVED_PER_COMMAND_MAX;
@@ -38,12 +39,12 @@ impl Data {
         units: i64,
         waiting: i64,
     ) -> Vec<(String, i64)> {
-        let lacking = |has: &dyn Fn(&str) -> i64| {
+        let lacking = |has: &dyn Fn(&str) -> Amount| {
             let stocked = parts.iter().filter(|(part, _)| !self.is_stockless(part));
-            let lack = stocked.map(|(part, each)| -has(part).div_euclid((*each).max(1)));
+            let lack = stocked.map(|(part, each)| -has(part).div_floor(*each));
             lack.max().unwrap_or(0).clamp(0, waiting)
         };
-        let owed = lacking(&|part| self.available(part, from));
+        let owed = lacking(&|part| self.available_amount(part, from));
         let mut short = lacking(&|part| self.covered_at(part, from));
         let mut router =
             Router::new(self, channel, self.locations_of(channel, site), parts).leaving(from);
@@ -134,13 +135,13 @@ impl State {
 
     /// The units of a SKU in one unit of a line, and its components if the line's kit has other ones today. Such a line counts
     /// for each of its components, and any other line for its own SKU.
-    fn units_of(&self, sku: &str, line: &OrderLine) -> Option<(i64, Parts)> {
+    fn units_of(&self, sku: &str, line: &OrderLine) -> Option<(Amount, Parts)> {
         let (own, takes) = (line.sku.as_deref()?, line.takes());
         if self.uses(Feature::Shipments) && takes != self.data.kits.parts(own) {
             let (_, each) = takes.iter().find(|(part, _)| part == sku)?;
-            return Some(((*each).max(1), takes));
+            return Some((*each, takes));
         }
-        (own == sku).then(|| (1, Parts::new()))
+        (own == sku).then(|| (Amount::ONE, Parts::new()))
     }
 
     /// The newest lines of a SKU at a location that have as many units as it lacks, oldest first. Only lines count whose
@@ -158,7 +159,7 @@ impl State {
                 let Some(((each, sold_as), here)) = line.zip(here) else { continue };
                 let lacking = lacking
                     .entry(sold_as.clone())
-                    .or_insert_with(|| -self.data.available(sku, location).div_euclid(each));
+                    .or_insert_with(|| -self.data.available_amount(sku, location).div_floor(each));
                 let units = here.units.committed.min(*lacking);
                 if units > 0 {
                     *lacking -= units;

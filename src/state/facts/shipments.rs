@@ -4,6 +4,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 
 use super::context::{LineId, OrderContext};
+use crate::Amount;
 use crate::ledger::{BookingRefusal, MovementKind};
 use crate::limits::QUANTITY_MAX;
 use crate::machine::{State, Work};
@@ -30,18 +31,14 @@ impl State {
         if !booking.kind.changes_on_hand() || booking.moves().any(is_refused) {
             return self.book(work, booking);
         }
-        let part = |occurred, quantity| Booking {
-            occurred,
-            quantity,
-            reference: booking.reference.clone(),
-            ..*booking
-        };
+        let part = |occurred, amount| Booking { occurred, ..booking.of_amount(amount) };
         let component = line.parts.iter().find(|(sku, _)| sku == booking.sku);
-        let each = component.map_or(1, |(_, each)| *each) * booking.quantity.signum();
-        let mut rest = booking.quantity;
-        for shipment in line.shipments_in(booking.kind, rest.checked_div(each).unwrap_or(0)) {
-            self.book(work, &part(Some(shipment.at), shipment.units * each))?;
-            rest -= shipment.units * each;
+        let (each, mut rest) = (component.map_or(Amount::ONE, |(_, each)| *each), booking.amount());
+        let sign = if rest < 0 { -1 } else { 1 };
+        for shipment in line.shipments_in(booking.kind, (rest * sign).div_floor(each)) {
+            let amount = each * (sign * shipment.units);
+            self.book(work, &part(Some(shipment.at), amount))?;
+            rest -= amount;
         }
         if rest == 0 {
             return Ok(());
@@ -90,12 +87,9 @@ impl State {
                     location,
                     reason: Some("the units were shipped earlier"),
                     occurred: Some(at),
-                    ..context.booking(
-                        id,
-                        line,
-                        MovementKind::Adjustment,
-                        units.saturating_mul(*each),
-                    )
+                    ..context
+                        .booking(id, line, MovementKind::Adjustment, 0)
+                        .of_amount(*each * units)
                 };
                 // A level at its limit stays as it is. Somebody must count it in any case.
                 let _ = self.book(work, &booking);

@@ -78,7 +78,7 @@ impl State {
                     "components[{n}]: there is no SKU {sku:?}; a receipt creates it"
                 ));
             }
-            if !(1..=limits::KIT_UNITS_MAX).contains(quantity) {
+            if !(1..=limits::KIT_UNITS_MAX).contains(&quantity.ceil()) {
                 return Err(alloc::format!("components[{n}]: a quantity between 1 and 10000"));
             }
             if components.iter().take(n).any(|(known, _)| known == sku) {

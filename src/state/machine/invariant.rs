@@ -4,6 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use crate::Amount;
 use crate::allocation::Mode;
 use crate::allocation::sums::is_sum;
 use crate::ledger::{Level, Movement, MovementKind};
@@ -130,7 +131,7 @@ pub fn committed_is_orders(data: &Data) -> Result<(), String> {
     });
     let lines: Vec<_> = lines.collect();
     let lines = lines.iter().map(|(sku, at, parts, units)| ((*sku, at.as_str()), *parts, *units));
-    adds_up(data, "orders", lines, |level| level.committed)
+    adds_up(data, "orders", lines, Level::exact_committed)
 }
 
 /// Every committed unit has an owner: an open order, or a sale without an order. A level has fewer units than its open orders
@@ -157,7 +158,7 @@ pub fn committed_has_owners(state: &State, movements: &[Movement]) -> Result<(),
         for (location, Level { committed, .. }) in stock.levels.iter() {
             let (sold, freed) =
                 direct.get(&(sku.as_str(), location.as_str())).copied().unwrap_or_default();
-            let ordered = ordered.get(&(sku.clone(), location.clone())).copied().unwrap_or(0);
+            let ordered = ordered.get(&(sku.clone(), location.clone())).map_or(0, |of| of.floor());
             if !(ordered - freed..=ordered + sold).contains(&committed) {
                 return Err(alloc::format!(
                     "{sku} at {location}: {committed} committed and {ordered} ordered; {sold} were sold and {freed} freed without an order"
@@ -193,7 +194,7 @@ pub fn reserved_is_held(data: &Data) -> Result<(), String> {
     let lines = known.map(|line| {
         ((line.sku.as_str(), line.location.as_str()), line.parts.as_slice(), line.held)
     });
-    adds_up(data, "reservations", lines, |level| level.reserved - level.blocked())
+    adds_up(data, "reservations", lines, |level| level.exact_reserved() - level.blocked())
 }
 
 /// Escrowed units are the sum of the quotas, none of which is below zero (I11).
@@ -202,26 +203,26 @@ pub fn escrow_adds_up(data: &Data) -> Result<(), String> {
 }
 
 /// SKU and location, what one unit takes out of stock if it is a kit, and units.
-type Owed<'a> = ((&'a str, &'a str), &'a [(String, i64)], i64);
+type Owed<'a> = ((&'a str, &'a str), &'a [(String, Amount)], i64);
 
 fn adds_up<'a>(
     data: &Data,
     what: &str,
     lines: impl Iterator<Item = Owed<'a>>,
-    quantity: fn(&Level) -> i64,
+    quantity: fn(&Level) -> Amount,
 ) -> Result<(), String> {
-    let mut sums: BTreeMap<(&str, &str), i64> = BTreeMap::new();
+    let mut sums: BTreeMap<(&str, &str), Amount> = BTreeMap::new();
     for ((sku, location), parts, units) in lines {
-        let own = parts.is_empty().then_some((sku, 1));
+        let own = parts.is_empty().then_some((sku, Amount::ONE));
         let parts = parts.iter().map(|(part, each)| (part.as_str(), *each));
         for (part, each) in own.into_iter().chain(parts) {
-            *sums.entry((part, location)).or_default() += units * each;
+            *sums.entry((part, location)).or_default() += each * units;
         }
     }
     for (sku, stock) in data.stock.iter() {
         for (location, level) in stock.levels.iter() {
             let sum = sums.get(&(sku.as_str(), location.as_str())).copied().unwrap_or_default();
-            let sum = if stock.status.is_stockless { 0 } else { sum };
+            let sum = if stock.status.is_stockless { Amount::ZERO } else { sum };
             let found = quantity(&level);
             if sum != found {
                 return Err(alloc::format!("{sku} at {location}: {found}, {what} add up to {sum}"));
@@ -241,10 +242,11 @@ pub fn exposure_is_covered(data: &Data, sku: &str) -> Result<(), String> {
         return Ok(());
     };
     for (location, level) in stock.levels.iter() {
-        let mut exposed: i64 = 0;
+        let mut exposed = Amount::ZERO;
         for holder in core::iter::once(sku.into()).chain(data.kits.containing(sku)) {
             let parts = data.kits.parts(&holder);
-            let each = parts.iter().find(|(part, _)| part == sku).map_or(0, |(_, each)| *each);
+            let each =
+                parts.iter().find(|(part, _)| part == sku).map_or(Amount::ZERO, |(_, each)| *each);
             let listings = data.stock.get(holder.as_str()).into_iter();
             let listings = listings.flat_map(|stock| stock.listings.packed());
             let here = listings
@@ -252,7 +254,7 @@ pub fn exposure_is_covered(data: &Data, sku: &str) -> Result<(), String> {
             let exposures =
                 here.filter_map(|(key, listing)| data.exposure(key.channel(), &listing.get()));
             let sum: i64 = exposures.sum();
-            exposed += sum * each;
+            exposed += each * sum;
         }
         if exposed > data.covered_at(sku, &location) {
             return Err(alloc::format!(

@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::{OrderLine, Removal};
+use crate::Amount;
 use crate::limits::LINE_CHANGES_MAX;
 use crate::stock::kits::{Kits, Parts};
 
@@ -32,7 +33,7 @@ pub struct OtherGoods {
 impl OtherGoods {
     /// The stock that one unit takes, by SKU.
     pub(crate) fn takes(&self) -> Parts {
-        let own = self.parts.is_empty().then(|| (self.sku.clone(), 1));
+        let own = self.parts.is_empty().then(|| (self.sku.clone(), Amount::ONE));
         own.into_iter().chain(self.parts.clone()).collect()
     }
 }

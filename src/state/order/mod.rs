@@ -39,7 +39,7 @@ use crate::ledger::MovementKind;
 use crate::limits::LATE_MS;
 use crate::listing::UNKNOWN_UNITS_MAX;
 use crate::stock::kits::Parts;
-use crate::{Id, Millis};
+use crate::{Amount, Id, Millis};
 
 pub use dating::DatedUnits;
 pub use drawn::{DrawnMove, DrawnUnits, LineUnits};
@@ -377,7 +377,7 @@ impl OrderLine {
     #[must_use]
     pub fn takes(&self) -> Parts {
         let own = self.sku.iter().filter(|_| self.parts.is_empty());
-        own.map(|sku| (sku.clone(), 1)).chain(self.parts.iter().cloned()).collect()
+        own.map(|sku| (sku.clone(), Amount::ONE)).chain(self.parts.iter().cloned()).collect()
     }
 
     /// Merges an image, if it is newer. If two images have the same version, the larger quantity wins, so that the

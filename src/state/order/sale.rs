@@ -15,8 +15,9 @@ use core::cmp::Reverse;
 use serde::{Deserialize, Serialize};
 
 use super::{BookedUnitsByKind, CloseAs, Closing, Order, OrderLine, OrderPlace};
+use crate::Amount;
 use crate::allocation::sums::is_sum;
-use crate::erp::ErpOrigin;
+use crate::erp::{ErpOrigin, LineRemainders};
 use crate::stock::kits::Parts;
 
 /// Set on a line for which the ledger books other units than its channel reports.
@@ -58,6 +59,11 @@ impl SaleUnits {
         Self { wanted: units, shipped: units, returned: units }
     }
 
+    /// The amounts of a component that so many kits take.
+    fn of_component(self, each: Amount) -> [Amount; 3] {
+        [self.wanted, self.shipped, self.returned].map(|kits| each * kits)
+    }
+
     const fn movements(self) -> BookedUnitsByKind {
         let Self { wanted, shipped, returned } = self;
         BookedUnitsByKind { sold: wanted, cancelled: 0, fulfilled: shipped, returned }
@@ -83,9 +89,43 @@ struct SaleLine<'a> {
     aside: SaleUnits,
     /// The units of `own` that its channel wrote off.
     written_off: i64,
+    /// The parts of units that an ERP reports besides `own`.
+    remainders: LineRemainders,
     /// Set if the line is an ERP's: true if the warehouse is done with it.
     is_final: Option<bool>,
     line: &'a mut OrderLine,
+}
+
+impl SaleLine<'_> {
+    /// Its wanted, shipped and returned amounts.
+    fn amounts(&self) -> [Amount; 3] {
+        let (own, LineRemainders { wanted, shipped, returned }) = (self.own, self.remainders);
+        [wanted + own.wanted, shipped + own.shipped, returned + own.returned]
+    }
+
+    /// Takes as much of these amounts off the line as it has, and leaves the rest in them.
+    fn give_up(&mut self, rest: &mut [Amount; 3]) {
+        let (own, LineRemainders { wanted, shipped, returned }) =
+            (&mut self.own, &mut self.remainders);
+        let all =
+            [(&mut own.wanted, wanted), (&mut own.shipped, shipped), (&mut own.returned, returned)];
+        for ((units, remainder), rest) in all.into_iter().zip(rest) {
+            let has = *remainder + *units;
+            let left = (has - *rest).positive();
+            *rest -= has - left;
+            *units = left.floor().min((*units).max(0));
+            *remainder = left - *units;
+        }
+    }
+}
+
+/// The number of kits for which an ERP reports an amount of a component. It may have rounded a part of a unit down.
+fn kits_in(amount: Amount, each: Amount) -> i64 {
+    if each.is_whole() || amount == 0 {
+        amount.div_floor(each)
+    } else {
+        (amount + Amount::ERP_STEP).div_ceil(each) - 1
+    }
 }
 
 /// The units that an ERP reports of a SKU.
@@ -186,6 +226,8 @@ pub(crate) fn divide(
     pass_on_closings(orders);
     let mut by_sku: BTreeMap<String, Vec<SaleLine<'_>>> = BTreeMap::new();
     for ((channel, _), order) in orders {
+        let mut remainders =
+            order.erp.as_ref().map(|erp| erp.remainders.clone()).unwrap_or_default();
         for (id, line) in &mut order.lines {
             let own = line.decided(order.whole);
             let Some(sku) = line.sku.clone() else {
@@ -208,6 +250,9 @@ pub(crate) fn divide(
             let is_away = |units| spread.is_some_and(|at| !at.wanted(line, units).is_empty());
             // A return to the location of a shipment would hide both.
             let unreturned = BookedUnitsByKind { returned: 0, ..own };
+            let remainders =
+                line.listing.as_ref().and_then(|id| remainders.remove(id)).unwrap_or_default();
+            let is_open = own.net().0 > 0 || remainders.wanted > remainders.shipped;
             by_sku.entry(sku).or_default().push(SaleLine {
                 location,
                 channel,
@@ -219,7 +264,8 @@ pub(crate) fn divide(
                 own: SaleUnits::of(own),
                 aside: SaleUnits::default(),
                 written_off: line.written_off(order.whole).min(own.fulfilled),
-                is_final: order.erp.as_ref().map(|erp| erp.has_shipped && own.net().0 <= 0),
+                is_final: order.erp.as_ref().map(|erp| erp.has_shipped && !is_open),
+                remainders,
                 line,
             });
         }
@@ -249,8 +295,11 @@ fn set_other_goods_aside(by_sku: &mut BTreeMap<String, Vec<SaleLine<'_>>>) {
             for (other, units) in of.line.shipped_as_others(of.own.shipped) {
                 let returned = (units - other.shipped).min(of.own.returned).max(0);
                 let is_named = by_sku.contains_key(&other.sku);
-                let parts =
-                    if is_named { alloc::vec![(other.sku.clone(), 1)] } else { other.takes() };
+                let parts = if is_named {
+                    alloc::vec![(other.sku.clone(), Amount::ONE)]
+                } else {
+                    other.takes()
+                };
                 let units = SaleUnits { returned, ..SaleUnits::all(units) };
                 changed.push((sku.clone(), position, of.channel, parts, units));
             }
@@ -260,7 +309,9 @@ fn set_other_goods_aside(by_sku: &mut BTreeMap<String, Vec<SaleLine<'_>>>) {
         for (part, each) in &parts {
             let lines = by_sku.get(part).map(Vec::as_slice).unwrap_or_default();
             let own = by_channel(lines).get(channel).map_or(0, |of| of.wanted);
-            units = units.with(SaleUnits::all((most(lines).wanted - own) / each.max(&1)), i64::min);
+            let parts: Amount = lines.iter().map(|line| line.remainders.wanted).sum();
+            units = units
+                .with(SaleUnits::all(kits_in(parts + most(lines).wanted - own, *each)), i64::min);
         }
         let Some(line) = by_sku.get_mut(&sku).and_then(|lines| lines.get_mut(position)) else {
             continue;
@@ -269,16 +320,12 @@ fn set_other_goods_aside(by_sku: &mut BTreeMap<String, Vec<SaleLine<'_>>>) {
         line.own = line.own.with(units, i64::saturating_sub);
         line.aside = line.aside.with(units, i64::saturating_add);
         for (part, each) in &parts {
-            let (all, mut rests) =
-                (units.with(SaleUnits::all(*each), i64::saturating_mul), BTreeMap::new());
+            let (all, mut rests) = (units.of_component(*each), BTreeMap::new());
             for line in
                 by_sku.get_mut(part).into_iter().flatten().filter(|of| of.channel != channel)
             {
-                let rest = rests.entry(line.channel).or_insert(all);
-                let taken = line.own.with(*rest, i64::min);
-                line.own = line.own.with(taken, i64::saturating_sub);
+                line.give_up(rests.entry(line.channel).or_insert(all));
                 line.written_off = line.written_off.min(line.own.shipped);
-                *rest = rest.with(taken, i64::saturating_sub);
             }
         }
     }
@@ -292,16 +339,18 @@ fn take_kits(
 ) -> Option<ErpUnits> {
     let mut kits = ErpUnits { units: SaleUnits::all(wanted.wanted), is_final: true };
     for (part, each) in parts {
-        let of_part = ErpUnits::of(by_sku.get(part)?)?;
-        let units = of_part.units.with(SaleUnits::all((*each).max(1)), i64::div_euclid);
-        kits = kits.with(ErpUnits { units, ..of_part }, i64::min);
+        let (lines, mut sums) = (by_sku.get(part)?, [Amount::ZERO; 3]);
+        for line in lines.iter().filter(|line| line.is_final.is_some()) {
+            sums.iter_mut().zip(line.amounts()).for_each(|(sum, more)| *sum += more);
+        }
+        let [wanted, shipped, returned] = sums.map(|sum| kits_in(sum, *each));
+        let units = SaleUnits { wanted, shipped, returned };
+        kits = kits.with(ErpUnits { units, ..ErpUnits::of(lines)? }, i64::min);
     }
     for (part, each) in parts {
-        let mut rest = kits.units.with(SaleUnits::all(*each), i64::saturating_mul);
+        let mut rest = kits.units.of_component(*each);
         for line in by_sku.get_mut(part)?.iter_mut().filter(|line| line.is_final.is_some()) {
-            let taken = line.own.with(rest, i64::min);
-            line.own = line.own.with(taken, i64::saturating_sub);
-            rest = rest.with(taken, i64::saturating_sub);
+            line.give_up(&mut rest);
         }
     }
     Some(kits)

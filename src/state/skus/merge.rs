@@ -26,7 +26,7 @@ use crate::stock::booking::Booking;
 use crate::stock::kits::Kits;
 use crate::stock::reservation::{Reservation, ReservedLine};
 use crate::sync::dues::Times;
-use crate::{Data, Id};
+use crate::{Amount, Data, Id};
 
 /// The cause of the movements that carry units to another name.
 const CAUSE: &str = "sku:merge";
@@ -52,16 +52,17 @@ pub fn is_of_merge(movement: &Movement) -> bool {
 pub(super) fn movements_of(
     level: &Level,
     sign: i64,
-) -> impl Iterator<Item = (MovementKind, i64, Option<&str>)> {
+) -> impl Iterator<Item = (MovementKind, Amount, Option<&str>)> {
     use MovementKind::{Adjustment, Cancellation, Hold, Incoming, Release, Sale};
-    let either = |up, down, units: i64| (if units > 0 { up } else { down }, units.abs(), None);
+    let either =
+        |up, down, units: Amount| (if units > 0 { up } else { down }, units.max(-units), None);
     let here = [
-        (Adjustment, sign * level.on_hand, None),
-        either(Sale, Cancellation, sign * level.committed),
-        either(Hold, Release, sign * level.reserved),
+        (Adjustment, level.exact_on_hand() * sign, None),
+        either(Sale, Cancellation, level.exact_committed() * sign),
+        either(Hold, Release, level.exact_reserved() * sign),
     ];
     let incoming = level.incoming.iter().map(move |(reference, units)| {
-        (Incoming, sign * units, Some(reference.as_str()).filter(|text| !text.is_empty()))
+        (Incoming, (sign * units).into(), Some(reference.as_str()).filter(|text| !text.is_empty()))
     });
     here.into_iter().chain(incoming).filter(|(_, units, _)| *units != 0)
 }
@@ -142,7 +143,7 @@ impl Data {
         let mut sum = Stock::clone(target);
         for (location, level) in source.levels.iter() {
             for (kind, units, reference) in movements_of(&level, 1) {
-                let booked = sum.levels.book(kind, units, &location, None, reference);
+                let booked = sum.levels.book_amount(kind, units, &location, None, reference);
                 booked.map_err(|refusal| alloc::format!("at {location}: {}", refusal.reason()))?;
             }
         }
@@ -281,7 +282,7 @@ impl State {
                     let booking = Booking {
                         reference: reference.map(ToString::to_string),
                         reason: Some(&reason),
-                        ..Booking::new(work, kind, sku, units, &location, CAUSE)
+                        ..Booking::new(work, kind, sku, 0, &location, CAUSE).of_amount(units)
                     };
                     // The plan has tried it.
                     let _ = self.write_lines(work, &booking);

@@ -23,7 +23,7 @@ use crate::limits::FORMER_NAMES_MAX;
 use crate::order::Order;
 use crate::stock::escrow::events::QuotaEventKind;
 use crate::stock::kits::Parts;
-use crate::{Data, Id};
+use crate::{Amount, Data, Id};
 
 /// All renames and merges.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -253,7 +253,7 @@ pub(crate) fn change_parts(parts: &mut Parts, change: impl Fn(&mut String)) {
     for (mut sku, units) in core::mem::take(parts) {
         change(&mut sku);
         match parts.iter_mut().find(|(known, _)| *known == sku) {
-            Some((_, sum)) => *sum = sum.saturating_add(units),
+            Some((_, sum)) => *sum += units,
             None => parts.push((sku, units)),
         }
     }
@@ -269,8 +269,8 @@ fn change_lines(lines: &mut Vec<DeliveryLine>, change: impl Fn(&mut String)) {
         let is_same = (&line.sku, &line.location) == (&kept.sku, &kept.location);
         if is_same {
             let is_known = line.wanted.min(kept.wanted) >= 0;
-            kept.wanted = if is_known { kept.wanted.saturating_add(line.wanted) } else { -1 };
-            kept.shipped = kept.shipped.saturating_add(line.shipped);
+            kept.wanted = if is_known { kept.wanted + line.wanted } else { -Amount::ONE };
+            kept.shipped += line.shipped;
         }
         is_same
     });

@@ -159,7 +159,7 @@ impl Data {
             return daily(stock);
         }
         let of_kits = self.kits.containing(sku).into_iter().filter_map(|kit| {
-            Some(daily(self.stock.get(kit.as_str())?).saturating_mul(self.kits.units_of(&kit, sku)))
+            Some((self.kits.units_of(&kit, sku) * daily(self.stock.get(kit.as_str())?)).floor())
         });
         of_kits.fold(daily(stock), i64::saturating_add)
     }

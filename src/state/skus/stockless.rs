@@ -3,17 +3,17 @@
 //! Their orders and reservations are kept like any others, and the ledger leaves out their movements. So a SKU that
 //! loses its stock frees the units of these, and one that gets stock commits them.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::ledger::{BookingRefusal, Level, MovementKind};
+use crate::ledger::{BookingRefusal, Level, Levels, MovementKind};
 use crate::listing::{Listing, Place};
 use crate::machine::{State, Work};
 use crate::order::OrderSet;
 use crate::stock::booking::Booking;
-use crate::stock::kits::Parts;
-use crate::{Data, Id};
+use crate::stock::kits::{Parts, amount_in};
+use crate::{Amount, Data, Id};
 
 impl Data {
     /// Returns true if a SKU has no stock, as a service or a download.
@@ -106,11 +106,12 @@ impl State {
         let (levels, sign, reason) = if is_stockless {
             (stock.levels.clone(), -1, "the SKU has no stock from now on")
         } else {
-            (self.owed_units(sku).into_iter().collect(), 1, "the SKU has stock from now on")
+            (self.owed_units(sku), 1, "the SKU has stock from now on")
         };
         for (location, level) in levels.iter() {
             for (kind, quantity, _) in super::merge::movements_of(&level, sign) {
-                let booking = Booking::new(work, kind, sku, quantity, &location, "sku");
+                let booking =
+                    Booking::new(work, kind, sku, 0, &location, "sku").of_amount(quantity);
                 // The level goes to 0, or comes from there.
                 let _ = self.write_lines(work, &Booking { reason: Some(reason), ..booking });
             }
@@ -134,19 +135,13 @@ impl State {
     }
 
     /// The units of a SKU that open orders commit and reservations hold, by location.
-    fn owed_units(&self, sku: &str) -> BTreeMap<Id, Level> {
-        let each = |own: Option<&str>, parts: &Parts| match parts.iter().find(|(of, _)| of == sku) {
-            Some((_, units)) => *units,
-            None => i64::from(parts.is_empty() && own == Some(sku)),
-        };
-        let mut owed: Vec<(MovementKind, String, i64)> = Vec::new();
+    fn owed_units(&self, sku: &str) -> Levels {
+        let mut owed: Vec<(MovementKind, String, Amount)> = Vec::new();
         for order in self.orders_in(OrderSet::OpenOf(sku)).map(|(_, order)| order.get()) {
             for (id, line) in &order.lines {
-                let each = each(line.sku.as_deref(), &line.parts);
+                let each = amount_in(line.sku.as_deref(), &line.parts, sku);
                 let units = line.committed_at(order.places.get(id)).into_iter();
-                owed.extend(
-                    units.map(|(at, units)| (MovementKind::Sale, at, units.saturating_mul(each))),
-                );
+                owed.extend(units.map(|(at, units)| (MovementKind::Sale, at, each * units)));
             }
         }
         let ids = self.holds.iter().map(|(_, id)| id).chain(self.escrowed.iter().map(|(_, id)| id));
@@ -155,15 +150,13 @@ impl State {
             .into_iter()
             .filter_map(|id| self.data.reservations.get(id));
         for line in held.flat_map(|reservation| &reservation.lines) {
-            let units = line.held.saturating_mul(each(Some(&line.sku), &line.parts));
+            let units = amount_in(Some(&line.sku), &line.parts, sku) * line.held;
             owed.extend((units > 0).then(|| (MovementKind::Hold, line.location.clone(), units)));
         }
-        let mut levels: BTreeMap<Id, Level> = BTreeMap::new();
+        let mut levels = Levels::default();
         for (kind, location, units) in owed.into_iter().filter(|(.., units)| *units > 0) {
-            let level = levels.entry(location.into()).or_default();
-            let sum =
-                if kind == MovementKind::Sale { &mut level.committed } else { &mut level.reserved };
-            *sum = sum.saturating_add(units);
+            // A level at its limit stays as it is. Somebody must count it in any case.
+            let _ = levels.book_amount(kind, units, &location, None, None);
         }
         levels
     }

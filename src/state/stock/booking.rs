@@ -10,15 +10,17 @@ use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::notices::SkuBefore;
 use crate::stock::Stock;
-use crate::{Millis, PackedRef};
+use crate::{Amount, Millis, PackedRef};
 
 /// A movement that is about to be booked.
 pub(crate) struct Booking<'a> {
     pub(crate) kind: MovementKind,
     pub(crate) sku: &'a str,
     /// The stock that one unit takes, by SKU, if this is a kit; otherwise empty.
-    pub(crate) parts: &'a [(String, i64)],
+    pub(crate) parts: &'a [(String, Amount)],
     pub(crate) quantity: i64,
+    /// A part of a unit on top of `quantity`. A kit has none.
+    pub(crate) remainder: Amount,
     pub(crate) location: &'a str,
     pub(crate) to_location: Option<&'a str>,
     pub(crate) channel: Option<&'a str>,
@@ -57,6 +59,7 @@ impl<'a> Booking<'a> {
             sku,
             parts: &[],
             quantity,
+            remainder: Amount::ZERO,
             location,
             to_location: None,
             channel: None,
@@ -73,12 +76,71 @@ impl<'a> Booking<'a> {
         }
     }
 
-    /// The units that it moves, by SKU.
+    /// The same movement of another amount.
+    pub(crate) fn of_amount(&self, amount: Amount) -> Self {
+        Self {
+            quantity: amount.floor(),
+            remainder: amount.remainder(),
+            reference: self.reference.clone(),
+            ..*self
+        }
+    }
+
+    pub(crate) fn amount(&self) -> Amount {
+        self.remainder + self.quantity
+    }
+
+    /// The units that it moves wholly or in part, by SKU.
     pub(crate) fn moves(&self) -> impl Iterator<Item = (&str, i64)> {
-        let own = self.parts.is_empty().then_some((self.sku, self.quantity));
+        self.amounts().map(|(sku, of)| (sku, if of < 0 { of.floor() } else { of.ceil() }))
+    }
+
+    /// The amounts that it moves, by SKU.
+    pub(crate) fn amounts(&self) -> impl Iterator<Item = (&str, Amount)> {
+        let own = self.parts.is_empty().then_some((self.sku, self.amount()));
         let each = self.parts.iter();
-        let parts = each.map(|(sku, units)| (sku.as_str(), units.saturating_mul(self.quantity)));
+        let parts = each.map(|(sku, units)| (sku.as_str(), *units * self.quantity));
         own.into_iter().chain(parts)
+    }
+
+    /// Notes a change of the stock on hand for the comparison with an ERP, unless the ERP knows of it.
+    fn note_for_erp(&self, level: &mut Level, change: Amount, now: Millis) {
+        if let Some(compared) = level.compared.as_mut().filter(|_| change != 0)
+            && self.channel != Some(&compared.channel)
+            && !self.is_sale_in_erp
+        {
+            compared.note_other(self.occurred.unwrap_or(now), change);
+        }
+    }
+
+    /// Changes the levels of a SKU by any amount, and returns the lines of the ledger. A part of a unit may need none.
+    fn write_amount(
+        &self,
+        work: &Work,
+        stock: &mut Stock,
+        (sku, amount): (&str, Amount),
+        booked_by: Option<&Booker>,
+    ) -> Result<Vec<Movement>, BookingRefusal> {
+        if amount.is_whole() {
+            return Ok(alloc::vec![self.write(
+                work,
+                stock,
+                (sku, amount.floor()),
+                booked_by.cloned()
+            )?]);
+        }
+        let mut level = stock.levels.entry(self.location);
+        let (before, lines) = (level.exact_on_hand(), level.carry(self.kind, amount)?);
+        let change = level.exact_on_hand() - before;
+        self.note_for_erp(&mut level, change, work.stamp.now);
+        drop(level);
+        let write = |(kind, units)| {
+            let reason =
+                self.reason.filter(|_| kind == self.kind).or(Some("rounded to whole units"));
+            let line = Booking { kind, reason, reference: self.reference.clone(), ..*self };
+            line.write(work, stock, (sku, units), booked_by.cloned())
+        };
+        lines.into_iter().map(write).collect()
     }
 
     /// Changes the levels of a SKU, and returns the line of the ledger.
@@ -94,14 +156,9 @@ impl<'a> Booking<'a> {
         let reference = self.reference.as_deref();
         let previous = stock.newest;
         let line = |level: &mut Level, arrived| {
-            if kind.changes_on_hand() {
+            if let Some(sign) = kind.on_hand_sign() {
                 level.counted = stamp.index;
-            }
-            if let Some((compared, sign)) = level.compared.as_mut().zip(kind.on_hand_sign())
-                && self.channel != Some(&compared.channel)
-                && !self.is_sale_in_erp
-            {
-                compared.note_other(self.occurred.unwrap_or(stamp.now), sign * quantity);
+                self.note_for_erp(level, (sign * quantity).into(), stamp.now);
             }
             Movement {
                 time: stamp.now,
@@ -135,11 +192,11 @@ impl<'a> Booking<'a> {
         Ok(movement)
     }
 
-    /// Adds one of its lines to the results of the command.
-    fn record(&self, work: &mut Work, movement: Movement) {
+    /// Adds its lines of one SKU to the results of the command.
+    fn record(&self, work: &mut Work, sku: &str, lines: impl IntoIterator<Item = Movement>) {
         let since = self.since.min(work.stamp.now);
-        work.touch(&movement.sku, Some(Stale::new(self.kind.class(), since)));
-        work.effects.movements.push(movement);
+        work.touch(sku, Some(Stale::new(self.kind.class(), since)));
+        work.effects.movements.extend(lines);
     }
 }
 
@@ -184,7 +241,9 @@ impl State {
         }
         let (origin, mut booked) = (self.booker(work, booking), Vec::new());
         // Most bookings concern one SKU that has stock already. It is changed in place.
-        let is_plain = booking.parts.is_empty() && !self.data.is_stockless(booking.sku);
+        let is_plain = booking.parts.is_empty()
+            && booking.remainder == 0
+            && !self.data.is_stockless(booking.sku);
         if is_plain && let Some(stock) = self.data.stock.get(booking.sku) {
             let is_first = !work.before.contains_key(booking.sku);
             let before = is_first.then(|| SkuBefore::of(&self.data, booking.sku, stock));
@@ -194,24 +253,28 @@ impl State {
             work.before.extend(before.map(|before| (booking.sku.into(), before)));
             self.note_short(booking.sku, owes);
             self.note_share(work, booking);
-            booking.record(work, movement);
+            booking.record(work, booking.sku, [movement]);
             return Ok(());
         }
         // Copies are changed, so that a refusal of one component leaves all as they were.
-        for (sku, quantity) in booking.moves().filter(|(sku, _)| !self.data.is_stockless(sku)) {
+        for (sku, amount) in booking.amounts().filter(|(sku, _)| !self.data.is_stockless(sku)) {
             let mut stock = self.data.stock.get(sku).cloned().unwrap_or_default();
-            let movement =
-                booking.write(work, Arc::make_mut(&mut stock), (sku, quantity), origin.clone())?;
-            booked.push((stock, movement));
+            let lines = booking.write_amount(
+                work,
+                Arc::make_mut(&mut stock),
+                (sku, amount),
+                origin.as_ref(),
+            )?;
+            booked.push((sku, stock, lines));
         }
         self.note_share(work, booking);
         if !booking.parts.is_empty() {
             // The kit may have other components by now, so mark the kit itself as changed too.
             work.touch(booking.sku, None);
         }
-        for (stock, movement) in booked {
-            self.put_stock(work, &movement.sku, stock);
-            booking.record(work, movement);
+        for (sku, stock, lines) in booked {
+            self.put_stock(work, sku, stock);
+            booking.record(work, sku, lines);
         }
         Ok(())
     }
@@ -226,10 +289,13 @@ impl State {
             return;
         }
         let short = stock.levels.iter().filter(|(_, level)| level.committed < 0);
-        for (location, quantity) in short.map(|(at, of)| (at, -of.committed)).collect::<Vec<_>>() {
+        for (location, amount) in
+            short.map(|(at, of)| (at, -of.exact_committed())).collect::<Vec<_>>()
+        {
             let booking = Booking {
                 reason: Some("more was shipped or cancelled than was committed"),
-                ..Booking::new(work, MovementKind::Sale, sku, quantity, &location, "unknown sale")
+                ..Booking::new(work, MovementKind::Sale, sku, 0, &location, "unknown sale")
+                    .of_amount(amount)
             };
             // The level moves towards 0, so it stays within its bounds.
             let _ = self.book(work, &booking);

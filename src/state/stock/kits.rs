@@ -12,13 +12,21 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::sold_kits::SoldKits;
+use crate::Amount;
 use crate::allocation::kit_shares::KitUnits;
 use crate::collections::buckets::Buckets;
 use crate::limits::{KIT_COMPONENTS_MAX, KIT_DEPTH_MAX, KIT_UNITS_MAX, KITS_OF_SKU_MAX};
 use crate::skus::change_parts;
 
-/// SKUs, with the units of each.
-pub type Parts = Vec<(String, i64)>;
+/// SKUs, with the amount of each.
+pub type Parts = Vec<(String, Amount)>;
+
+/// The amount of a stocked SKU in one unit of the goods `sold`, which have these components if they are a kit.
+#[must_use]
+pub fn amount_in(sold: Option<&str>, parts: &Parts, sku: &str) -> Amount {
+    let own = || i64::from(parts.is_empty() && sold == Some(sku)).into();
+    parts.iter().find(|(part, _)| part == sku).map_or_else(own, |(_, each)| *each)
+}
 
 /// All kits.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -65,7 +73,7 @@ impl Kits {
     /// are added up.
     #[must_use]
     pub fn parts(&self, sku: &str) -> Parts {
-        let own = || alloc::vec![(sku.to_string(), 1)];
+        let own = || alloc::vec![(sku.to_string(), Amount::ONE)];
         self.whole.get(sku).map_or_else(own, |whole| whole.parts.clone())
     }
 
@@ -75,12 +83,12 @@ impl Kits {
     }
 
     /// Units of one SKU that one unit of another takes out of stock.
-    pub(crate) fn units_of(&self, sku: &str, part: &str) -> i64 {
+    pub(crate) fn units_of(&self, sku: &str, part: &str) -> Amount {
         let Some(FlatKit { parts, .. }) = self.whole.get(sku) else {
-            return i64::from(sku == part);
+            return i64::from(sku == part).into();
         };
         let found = parts.binary_search_by(|(known, _)| known.as_str().cmp(part)).ok();
-        found.and_then(|at| parts.get(at)).map_or(0, |(_, units)| *units)
+        found.and_then(|at| parts.get(at)).map_or(Amount::ZERO, |(_, units)| *units)
     }
 
     /// Computes the stock that a kit takes from that of its components.
@@ -93,13 +101,12 @@ impl Kits {
         if level > KIT_DEPTH_MAX {
             return Err(DEEP);
         }
-        let (mut sums, mut depth) = (BTreeMap::new(), 1);
+        let (mut sums, mut depth) = (BTreeMap::<String, Amount>::new(), 1);
         for (component, quantity) in components {
             self.add_up(&component, level + 1)?;
             depth = depth.max(1 + self.whole.get(&component).map_or(0, |whole| whole.depth));
             for (part, units) in self.parts(&component) {
-                let sum: &mut i64 = sums.entry(part).or_default();
-                *sum = sum.saturating_add(units.saturating_mul(quantity));
+                *sums.entry(part).or_default() += units.times(quantity);
             }
         }
         if depth > KIT_DEPTH_MAX {
@@ -265,7 +272,7 @@ mod tests {
     use super::*;
 
     fn parts(list: &[(&str, i64)]) -> Parts {
-        list.iter().map(|(sku, units)| ((*sku).to_string(), *units)).collect()
+        list.iter().map(|(sku, units)| ((*sku).to_string(), (*units).into())).collect()
     }
 
     #[test]
@@ -290,13 +297,13 @@ mod tests {
             (0..KIT_COMPONENTS_MAX).map(|n| alloc::format!("cup {n}")).collect();
         let mut below = cups.clone();
         for (level, units) in [("A", 21), ("B", 21), ("C", 21), ("D", 1)] {
-            let of: Parts = below.iter().map(|sku| (sku.clone(), 1)).collect();
+            let of: Parts = below.iter().map(|sku| (sku.clone(), Amount::ONE)).collect();
             below = (0..units).map(|n| alloc::format!("{level}{n}")).collect();
             for kit in &below {
                 kits.put(kit, of.clone()).unwrap();
             }
         }
-        let mut all: Parts = cups.iter().map(|cup| (cup.clone(), 21 * 21 * 21)).collect();
+        let mut all: Parts = cups.iter().map(|cup| (cup.clone(), (21 * 21 * 21).into())).collect();
         all.sort();
         assert_eq!(kits.parts("D0"), all);
         for _ in 0..1_000 {

@@ -3,6 +3,7 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `booking` | writes movements to the ledger, and notes them at the listings |
+//! | `remainders` | books parts of units |
 //! | `on_hand` | places counts, late reports and corrections in time |
 //! | `request` | checks and applies API requests |
 //! | `reservation`, `escrow` | reservations; quotas from which a node reserves by itself |
@@ -14,6 +15,7 @@ pub mod escrow;
 pub mod kits;
 mod on_hand;
 pub(crate) mod preorders;
+mod remainders;
 pub(crate) mod request;
 pub mod reservation;
 mod sold_kits;

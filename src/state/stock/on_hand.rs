@@ -105,10 +105,14 @@ impl State {
         work: &mut Work,
         booking: &Booking<'_>,
     ) -> Result<(), BookingRefusal> {
-        if booking.quantity == 0 {
+        // A person counts whole units. The part of a unit stays only if the count confirms some stock.
+        let level = self.data.level(booking.sku, booking.location).filter(|_| !booking.is_reported);
+        let level = level.filter(|level| booking.quantity != 0 || level.on_hand == 0);
+        let amount = booking.amount() - level.unwrap_or_default().remainders().on_hand;
+        if amount == 0 {
             return Ok(());
         }
-        self.write_lines(work, booking).map(|()| self.hear(booking))
+        self.write_lines(work, &booking.of_amount(amount)).map(|()| self.hear(booking))
     }
 
     /// Makes a count the newest of its level.
@@ -157,18 +161,22 @@ impl State {
         }
         let Some(sign) = booking.kind.on_hand_sign() else { return };
         let (index, at) = (work.stamp.index, later_than(booking.occurred, work.stamp.now));
-        for (sku, units) in booking.moves().filter(|_| booking.occurred.is_some()) {
+        for (sku, amount) in booking.amounts().filter(|_| booking.occurred.is_some()) {
             let occurrence = Occurrence { at, index, sku: self.data.side_of(sku, booking, index) };
-            if self.absorb(work, (sku, sign * units), booking.location, &occurrence).is_none() {
+            if self
+                .absorb(work, (sku, (amount * sign).floor()), booking.location, &occurrence)
+                .is_none()
+            {
                 continue;
             }
-            let (kind, units) = (MovementKind::Adjustment, -sign * units);
+            let (kind, amount) = (MovementKind::Adjustment, amount * -sign);
             let back = Booking {
                 reference: booking.reference.clone(),
                 reason: Some(WAS_COUNTED),
                 occurred: booking.occurred,
                 is_sale_in_erp: booking.is_sale_in_erp,
-                ..Booking::new(work, kind, sku, units, booking.location, booking.cause)
+                ..Booking::new(work, kind, sku, 0, booking.location, booking.cause)
+                    .of_amount(amount)
             };
             if self.write_lines(work, &back).is_ok() {
                 self.note_on_hand(&back);

@@ -7,7 +7,6 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::Id;
 use crate::allocation::policy::{Each, Preorders, WHOLE_PPM};
 use crate::allocation::sums::narrow;
 use crate::ledger::{Level, MovementKind};
@@ -15,6 +14,7 @@ use crate::machine::data::Data;
 use crate::machine::{State, Work};
 use crate::stock::Stock;
 use crate::stock::booking::Booking;
+use crate::{Amount, Id};
 
 impl Data {
     /// The pre-orders of a stocked SKU; `None` if its policy allows none. A kit follows its components.
@@ -36,10 +36,10 @@ impl Data {
 
     /// The units of a stocked SKU that can be sold at a location without a shortfall.
     #[must_use]
-    pub fn covered_at(&self, part: &str, location: &str) -> i64 {
+    pub fn covered_at(&self, part: &str, location: &str) -> Amount {
         let level = self.preorders(part).and_then(|_| self.level(part, location));
         let available = self.available_part(part, location) + self.backlog(part, location);
-        available.saturating_add(self.cover(part, level.as_ref()))
+        available + self.cover(part, level.as_ref())
     }
 
     /// The units of a stocked SKU that a channel may sell at one of its locations; `None` stands for all channels. A fixed
@@ -50,10 +50,10 @@ impl Data {
         channel: Option<&str>,
         location: &str,
         is_first: bool,
-    ) -> i64 {
+    ) -> Amount {
         let available = self.available_part(part, location) + self.backlog(part, location);
         if self.is_outdated_location(location) {
-            return available.min(0);
+            return available.min(Amount::ZERO);
         }
         let Some(rules) = self.preorders(part).filter(|_| !location.is_empty()) else {
             return available;
@@ -61,16 +61,15 @@ impl Data {
         let rule = rules.entries().find(|(named, _)| named.is_none() || *named == channel);
         let share = match rule {
             Some((_, Preorders::Units(units))) => {
-                return available.saturating_add(if is_first { units } else { 0 });
+                return available + if is_first { units } else { 0 };
             }
             Some((_, Preorders::Incoming(share))) => share,
             None => 0,
         };
         let incoming = i128::from(self.level(part, location).map_or(0, |level| level.incoming()));
-        let units =
-            available.saturating_add(narrow(incoming * i128::from(share) / i128::from(WHOLE_PPM)));
+        let units = available + narrow(incoming * i128::from(share) / i128::from(WHOLE_PPM));
         // The pre-orders of other channels wait for their own goods, and take none from the other locations of a sum.
-        units.max(self.covered_at(part, location).min(0))
+        units.max(self.covered_at(part, location).min(Amount::ZERO))
     }
 
     /// Shortfalls by location: how far the available units are below zero, beyond the pre-orders that are covered.

@@ -16,7 +16,7 @@ use crate::machine::{State, Work};
 use crate::stock::Stock;
 use crate::stock::booking::Booking;
 use crate::stock::kits::Parts;
-use crate::{Key, MovementOutcome, Reply, Stamp, limits};
+use crate::{Amount, Key, MovementOutcome, Reply, Stamp, limits};
 
 impl State {
     /// Answers a request, once per idempotency key.
@@ -149,13 +149,18 @@ impl State {
         let stock = |sku: &str| changed.get(sku).or_else(|| known(sku));
         let ValidRequest { quantity, parts } = self.judge(request, earlier, stock)?;
         let (to, reference) = (request.to_location.as_deref(), request.reference.as_deref());
-        let whole = alloc::vec![(request.sku.clone(), 1)];
+        let whole = alloc::vec![(request.sku.clone(), Amount::ONE)];
         let moved = if parts.is_empty() { whole } else { parts };
         let mut tried = Vec::new();
         for (sku, units) in moved.into_iter().filter(|_| quantity != 0) {
             let mut stock = stock(&sku).cloned().unwrap_or_default();
-            let units = quantity.saturating_mul(units);
-            let booked = stock.levels.book(request.kind, units, &request.location, to, reference);
+            let booked = stock.levels.book_amount(
+                request.kind,
+                units * quantity,
+                &request.location,
+                to,
+                reference,
+            );
             booked.map_err(|refusal| refusal.reason().to_string())?;
             if request.kind.changes_on_hand() {
                 stock.levels.entry(request.location.as_str()).counted = stamp.index;
@@ -295,14 +300,14 @@ impl State {
         }
         let parts = self.requested_parts(request, earlier)?;
         if matches!(kind, MovementKind::Cancellation | MovementKind::Fulfilment) {
-            let own = parts.is_empty().then(|| (sku.clone(), 1));
+            let own = parts.is_empty().then(|| (sku.clone(), Amount::ONE));
             for (part, units) in
                 parts.iter().chain(&own).filter(|(part, _)| !self.data.is_stockless(part))
             {
                 let level =
                     stock(part).and_then(|stock| stock.levels.get(request.location.as_str()));
-                let committed = level.map_or(0, |level| level.committed);
-                if quantity.saturating_mul(*units) > committed {
+                let committed = level.unwrap_or_default().exact_committed();
+                if *units * quantity > committed {
                     let why = BookingRefusal::NotCommitted.reason();
                     return Err(alloc::format!("{why} of {part:?}: {committed}"));
                 }

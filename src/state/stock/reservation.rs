@@ -22,7 +22,7 @@ use crate::machine::{State, Work};
 use crate::stock::booking::Booking;
 use crate::stock::escrow::events::Escrowed;
 use crate::stock::kits::Parts;
-use crate::{Millis, PackedMap};
+use crate::{Amount, Millis, PackedMap};
 
 /// Units that are held for somebody.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -95,7 +95,7 @@ impl Reservation {
 }
 
 /// Units needed of SKUs at locations.
-type Needs = BTreeMap<(String, String), i64>;
+type Needs = BTreeMap<(String, String), Amount>;
 
 impl State {
     /// Reserves units: all of them or none.
@@ -210,20 +210,20 @@ impl State {
         // A SKU without stock lies nowhere, and its line needs a location all the same.
         let anywhere = parts.is_empty().then(|| String::from("main"));
         for location in self.locations(line, channel, &parts).into_iter().chain(anywhere) {
-            let left = |(part, units): &(String, i64)| {
+            let left = |(part, units): &(String, Amount)| {
                 let stock = self.data.stock.get(part.as_str());
                 let level = stock.and_then(|stock| stock.levels.get(location.as_str()));
-                let available = level.map_or(0, |level| level.available());
+                let available = level.unwrap_or_default().exact_available();
                 let backorder = stock.map_or(0, |stock| stock.margins.get().backorder);
                 let place = (part.clone(), location.clone());
-                let taken = taken.get(&place).copied().unwrap_or(0);
-                available.saturating_add(backorder).saturating_sub(taken).div_euclid(*units)
+                let taken = taken.get(&place).copied().unwrap_or_default();
+                (available + backorder - taken).div_floor(*units)
             };
             let left = parts.iter().map(left).min().unwrap_or(i64::MAX);
             if left >= line.quantity {
                 for (part, units) in &parts {
-                    let sum = taken.entry((part.clone(), location.clone())).or_default();
-                    *sum = sum.saturating_add(units.saturating_mul(line.quantity));
+                    *taken.entry((part.clone(), location.clone())).or_default() +=
+                        *units * line.quantity;
                 }
                 return Ok(ReservedLine {
                     sku: line.sku.clone(),

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::booking::Booking;
 use super::kits::Parts;
+use crate::Amount;
 use crate::command::MovementRequest;
 use crate::ledger::MovementKind;
 use crate::limits::SOLD_RECIPES_MAX;
@@ -50,19 +51,23 @@ impl State {
             return sales;
         }
         let unordered = |part: &str| {
-            let committed = self.data.level(part, location).map_or(0, |level| level.committed);
+            let committed = self.data.level(part, location).unwrap_or_default().exact_committed();
             let open: Vec<u64> = self.order_index.ranks(OrderSet::OpenOf(part), None).collect();
             committed
-                - self.data.ordered_units(&open).get(&(part.into(), location.into())).unwrap_or(&0)
+                - self
+                    .data
+                    .ordered_units(&open)
+                    .remove(&(part.into(), location.into()))
+                    .unwrap_or_default()
         };
-        let mut left: BTreeMap<String, i64> = BTreeMap::new();
+        let mut left: BTreeMap<String, Amount> = BTreeMap::new();
         for SoldKits { parts, units, .. } in sales.iter_mut().rev() {
             for (part, each) in parts.iter().filter(|(part, _)| !self.data.is_stockless(part)) {
                 let left = left.entry(part.clone()).or_insert_with(|| unordered(part));
-                *units = (*left / (*each).max(1)).min(*units).max(0);
+                *units = left.div_floor(*each).min(*units).max(0);
             }
             for (part, each) in &*parts {
-                left.entry(part.clone()).and_modify(|left| *left -= *units * each);
+                left.entry(part.clone()).and_modify(|left| *left -= *each * *units);
             }
         }
         sales.retain(|sale| sale.units > 0);

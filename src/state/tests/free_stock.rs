@@ -5,10 +5,10 @@ use crate::common::{Node, START};
 use crate::scripts::{continued, played};
 
 /// A ledger that has taken the 20 mugs of an ERP.
-struct Warehouse(Node);
+pub(crate) struct Warehouse(pub(crate) Node);
 
 impl Warehouse {
-    fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let setup = [
             "channel shop main silent",
             "channel erp main kind=odoo silent",
@@ -20,19 +20,19 @@ impl Warehouse {
         warehouse
     }
 
-    fn play(&mut self, command: &str) -> &mut Self {
+    pub(crate) fn play(&mut self, command: &str) -> &mut Self {
         self.0 = continued(std::mem::take(&mut self.0), [command.into()].into_iter());
         self
     }
 
     /// Delivers a fact a second later. `NOW` stands for its time.
-    fn tell(&mut self, channel: &str, fact: &str) -> &mut Self {
+    pub(crate) fn tell(&mut self, channel: &str, fact: &str) -> &mut Self {
         let fact = fact.replace("NOW", &format!("v{}s", (self.0.now - START) / 1_000 + 1));
         let command = format!("deliver {channel} d{}\n{fact}", self.0.index);
         self.play("wait 2s").play(&command)
     }
 
-    fn poll(&mut self, row: &str) -> &mut Self {
+    pub(crate) fn poll(&mut self, row: &str) -> &mut Self {
         self.tell("erp", &format!("free NOW {row}"))
     }
 
@@ -42,7 +42,7 @@ impl Warehouse {
 
     /// Asserts the units on hand and the available ones.
     #[track_caller]
-    fn has(&mut self, on_hand: i64, available: i64) -> &mut Self {
+    pub(crate) fn has(&mut self, on_hand: i64, available: i64) -> &mut Self {
         let level = self.0.state.data().level("MUG", "main").unwrap();
         assert_eq!((level.on_hand, level.available()), (on_hand, available), "{level:?}");
         self
@@ -62,10 +62,7 @@ fn reserved_and_expired_units_are_off_sale_and_orders_count_once() {
     let row = "MUG*20 free=7 held:M1=MO1*6 expired=4";
     erp.poll(row).has(20, 5).poll(row).has(20, 5);
     let level = erp.0.state.data().level("MUG", "main").unwrap();
-    assert_eq!(
-        format!("{:?}", level.erp.unwrap().reasons()),
-        r#"[(Reserved("MO1"), 6), (Expired, 4)]"#
-    );
+    assert_eq!(format!("{:?}", level.block_reasons()), r#"[(Reserved("MO1"), 6), (Expired, 4)]"#);
     erp.poll("MUG*20 free=17").has(20, 15);
     assert_eq!(erp.0.state.data().level("MUG", "main").unwrap().erp, None);
 }

@@ -15,7 +15,8 @@ fn split() -> Policy {
 }
 
 fn kit(sku: &str, parts: &[(&str, i64)]) -> Command {
-    let components = Some(parts.iter().map(|(part, each)| ((*part).into(), *each)).collect());
+    let components =
+        Some(parts.iter().map(|(part, each)| ((*part).into(), (*each).into())).collect());
     Command::Map { sku: sku.into(), settings: SkuSettings { components, ..SkuSettings::default() } }
 }
 

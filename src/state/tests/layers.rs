@@ -5,8 +5,9 @@ use std::path::Path;
 use crate::common::files;
 
 /// The layers, lowest first. Each has the names at the crate's root that it and the layers above it may use.
-const LAYERS: [(&str, &[&str]); 4] = [
+const LAYERS: [(&str, &[&str]); 5] = [
     ("limits.rs", &["limits", "Id", "Key", "Millis", "NodeId", "Stamp"]),
+    ("amount.rs", &["Amount"]),
     ("collections", &["collections", "Packed", "PackedMap", "PackedRef", "Visitor"]),
     ("ledger.rs", &["ledger"]),
     ("queue", &["queue"]),

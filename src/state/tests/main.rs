@@ -13,6 +13,7 @@ mod edits;
 mod exposure;
 mod first_counts;
 mod formats;
+mod fractions;
 mod free_stock;
 mod kit_shares;
 mod layers;

@@ -28,7 +28,9 @@ const KINDS: [MovementKind; 12] = [
 
 /// The quantities that matter. A location where nothing is or is expected equals no location.
 fn quantities(stock: &Stock) -> BTreeMap<String, Level> {
-    let levels = stock.levels.iter().filter(|(_, level)| !level.is_zero());
+    // Movements have whole units.
+    let levels = stock.levels.iter().map(|(at, level)| (at, Level { remainders: None, ..level }));
+    let levels = levels.filter(|(_, level)| !level.is_zero());
     let quantities = |level: &Level| Level {
         counted: 0,
         is_counted: false,

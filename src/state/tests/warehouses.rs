@@ -120,7 +120,7 @@ impl World {
                 (0..3).filter(|shop| is_listed[*shop][sku]).map(|shop| SHOPS[shop]).collect();
             world.node.apply(common::map(SKUS[sku], &shops));
         }
-        let components = Some(vec![("CUP".into(), 1), ("MUG".into(), 2)]);
+        let components = Some(vec![("CUP".into(), 1.into()), ("MUG".into(), 2.into())]);
         world.node.apply(Command::Map {
             sku: "SET".into(),
             settings: SkuSettings { components, ..SkuSettings::default() },

@@ -103,7 +103,7 @@ fn units(units: i64) {
 fn on_hand(row: &OnHand) {
     name(&row.listing);
     optional_names([&row.sku]);
-    units(row.units.saturating_abs());
+    units(row.units.floor().saturating_abs());
     for one in row.free.iter().flat_map(|of| of.reservations.iter().chain(&of.incoming)) {
         assert!(one.reference.len() <= NAME_LEN_MAX && one.units > 0, "{one:?}");
     }

@@ -6,7 +6,7 @@ use axum::extract::State;
 use state::allocation::policy::{Buffer, Policy, Preorders, RISK_DEFAULT_PPM};
 use state::allocation::{Allocation, Mode, Other, RaiseLimit};
 use state::listing::{Listing, ListingKey};
-use state::{Data, Id};
+use state::{Amount, Data, Id};
 
 use super::allocation::of_sku;
 use crate::channels::closed_until;
@@ -97,7 +97,7 @@ fn of(
         steps: about.steps(&others),
         not_raised: about.not_raised(&others),
         not_lowered: about.not_lowered(),
-        parts: parts.iter().map(|(part, each)| about.part(part, *each)).collect(),
+        parts: parts.iter().map(|(part, each)| about.part(part, each.ceil())).collect(),
         policy: matched(data, sku)?,
         others: others.into_iter().map(|other| exposed(data, other)).collect(),
         desired: allocation.desired,
@@ -175,7 +175,7 @@ fn exposed(data: &Data, other: Other) -> Exposed {
     let Other { sku, key, each, exposure, .. } = other;
     let channel = key.channel().to_string();
     let listing = id_of(data, &key, &sku);
-    Exposed { sku: sku.to_string(), channel, listing, each, exposure }
+    Exposed { sku: sku.to_string(), channel, listing, each: each.ceil(), exposure }
 }
 
 fn id_of(data: &Data, key: &ListingKey, sku: &Id) -> String {
@@ -305,7 +305,7 @@ impl ExplainPath<'_> {
         step("unresolved", Some(listing.doubtful()), unresolved.into());
         let held = listing.held()
             + self.withheld
-            + others.iter().map(|other| other.held * other.each).sum::<i64>();
+            + others.iter().map(|other| other.each * other.held).sum::<Amount>().ceil();
         let mut why = String::from("available to sell, less unheard");
         if held > 0 {
             let held_by = "held by channels for unpaid orders, set aside there, or lowered there and not decided on";

@@ -10,10 +10,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::{once, repeat};
 
+use channels::json::number;
 use hyper::StatusCode;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use state::Amount;
 use state::erp::DeliveryLine;
 use state::links::names::composed;
 
@@ -67,16 +69,18 @@ struct Goods {
     /// The due units of each planned location, and its warehouse.
     lines: Vec<(DeliveryLine, Warehouse)>,
     product: Product,
+    /// The smallest amount of the product that Odoo keeps.
+    step: Amount,
     /// The demand that its open moves must have together; `None` leaves them as the warehouse has them.
-    demand: Option<i64>,
+    demand: Option<Amount>,
     /// True if the order has shipped more since the last run.
     is_shipped: bool,
     /// True if it could be shipped only with units that are reserved for others.
     is_blocked: bool,
 }
 
-fn units<'a>(moves: impl Iterator<Item = &'a DeliveryMove>) -> i64 {
-    moves.map(|one| one.units).fold(0, i64::saturating_add)
+fn units<'a>(moves: impl Iterator<Item = &'a DeliveryMove>) -> Amount {
+    moves.map(|one| one.units).sum()
 }
 
 impl Goods {
@@ -89,22 +93,31 @@ impl Goods {
         delivery.moves.iter().filter(move |one| (one.product, one.is_done) == own)
     }
 
-    fn units(&self, delivery: &Delivery, is_done: bool) -> i64 {
+    fn units(&self, delivery: &Delivery, is_done: bool) -> Amount {
         units(self.moves(delivery, is_done))
     }
 
-    fn units_at(&self, delivery: &Delivery, line: &DeliveryLine, is_done: bool) -> i64 {
+    fn units_at(&self, delivery: &Delivery, line: &DeliveryLine, is_done: bool) -> Amount {
         units(self.moves(delivery, is_done).filter(|one| one.leaves(&line.location)))
     }
 
-    fn due(&self, units: fn(&DeliveryLine) -> i64) -> i64 {
-        self.lines.iter().map(|(line, _)| units(line)).fold(0, i64::saturating_add)
+    /// An amount as Odoo keeps it. It is rounded up, as for the components of a kit that Odoo sells.
+    fn rounded(&self, amount: Amount) -> Amount {
+        self.step * amount.div_ceil(self.step)
+    }
+
+    fn due(&self, units: fn(&DeliveryLine) -> Amount) -> Amount {
+        self.lines.iter().map(|(line, _)| self.rounded(units(line))).sum()
     }
 
     /// The units that the order has shipped and that are still open in Odoo.
-    fn to_ship(&self, delivery: &Delivery) -> i64 {
-        let lacking = self.due(|line| line.shipped).saturating_sub(self.units(delivery, true));
-        if self.is_shipped { lacking.min(self.units(delivery, false)).max(0) } else { 0 }
+    fn to_ship(&self, delivery: &Delivery) -> Amount {
+        let lacking = self.due(|line| line.shipped) - self.units(delivery, true);
+        if self.is_shipped {
+            lacking.min(self.units(delivery, false)).positive()
+        } else {
+            Amount::ZERO
+        }
     }
 
     /// Divides a demand. Moves that the warehouse gave to another location keep their units first: `demands` gets those
@@ -112,11 +125,11 @@ impl Goods {
     fn divide(
         &self,
         delivery: &Delivery,
-        mut rest: i64,
-        demands: &mut BTreeMap<u64, i64>,
-    ) -> Vec<(&DeliveryLine, Warehouse, i64)> {
-        let mut take = |most: i64| {
-            let units = most.clamp(0, rest.max(0));
+        mut rest: Amount,
+        demands: &mut BTreeMap<u64, Amount>,
+    ) -> Vec<(&DeliveryLine, Warehouse, Amount)> {
+        let mut take = |most: Amount| {
+            let units = most.min(rest).positive();
             rest -= units;
             units
         };
@@ -130,27 +143,35 @@ impl Goods {
         lines.sort_by_key(|(line, _)| self.units_at(delivery, line, false) == 0);
         let mut parts = Vec::new();
         for (line, warehouse) in lines {
-            parts.push((line, *warehouse, take(line.wanted - self.units_at(delivery, line, true))));
+            parts.push((
+                line,
+                *warehouse,
+                take(self.rounded(line.wanted) - self.units_at(delivery, line, true)),
+            ));
         }
         if let Some((.., first)) = parts.first_mut() {
-            *first += take(i64::MAX);
+            *first += take(Amount::MAX);
         }
         parts
     }
 
     /// The units to validate, by move. The locations that the order has shipped from go first. `limits` has the most units
     /// of some moves.
-    fn shipments(&self, delivery: &Delivery, limits: &BTreeMap<u64, i64>) -> BTreeMap<u64, i64> {
+    fn shipments(
+        &self,
+        delivery: &Delivery,
+        limits: &BTreeMap<u64, Amount>,
+    ) -> BTreeMap<u64, Amount> {
         let (mut rest, mut shipped) = (self.to_ship(delivery), BTreeMap::new());
         let planned = self.lines.iter().map(|(line, _)| {
-            (Some(&line.location), line.shipped - self.units_at(delivery, line, true))
+            (Some(&line.location), self.rounded(line.shipped) - self.units_at(delivery, line, true))
         });
-        for (location, mut here) in planned.chain([(None, i64::MAX)]) {
+        for (location, mut here) in planned.chain([(None, Amount::MAX)]) {
             let open = self.moves(delivery, false);
             for one in open.filter(|one| location.is_none_or(|at| one.leaves(at))) {
                 let most = limits.get(&one.id).map_or(one.units, |most| one.units.min(*most));
-                let taken: &mut i64 = shipped.entry(one.id).or_default();
-                let more = (most - *taken).min(here).min(rest).max(0);
+                let taken: &mut Amount = shipped.entry(one.id).or_default();
+                let more = (most - *taken).min(here).min(rest).positive();
                 (*taken, here, rest) = (*taken + more, here - more, rest - more);
             }
         }
@@ -159,7 +180,7 @@ impl Goods {
     }
 
     /// Why so many shipped units are still open in Odoo.
-    fn wait(&self, lacking: i64) -> String {
+    fn wait(&self, lacking: Amount) -> String {
         let sku = self.lines.first().map_or("", |(line, _)| &line.sku);
         if self.is_blocked {
             return format!(
@@ -281,9 +302,32 @@ impl OdooErp {
         Ok(warehouse)
     }
 
+    /// The smallest amount of some goods that Odoo keeps; one unit if only whole ones are due.
+    async fn step(&self, goods: &Goods) -> Result<Amount, Stop> {
+        let amounts =
+            || goods.lines.iter().flat_map(|(line, _)| [(line, line.wanted), (line, line.shipped)]);
+        if amounts().all(|(_, amount)| amount.is_whole()) {
+            return Ok(Amount::ONE);
+        }
+        let domain = json!([["id", "=", id(&goods.product.uom_id)]]);
+        let found: Vec<Value> = self.list("uom.uom", domain, &["rounding"]).await?;
+        let step =
+            found.first().and_then(|unit| channels::json::amount(unit.get("rounding")?.as_f64()?));
+        let step = step.filter(|step| *step > 0).unwrap_or(Amount::ERP_STEP);
+        match amounts()
+            .find(|(_, amount)| step * amount.div_ceil(step) - *amount >= Amount::ERP_STEP)
+        {
+            None => Ok(step),
+            Some((line, amount)) => Err(Stop::Waits(format!(
+                "the order takes {amount} of {:?}, and Odoo rounds its unit of measure to {step}: set a finer rounding there",
+                line.sku
+            ))),
+        }
+    }
+
     /// The units that are reserved for a move, if another transfer or a manufacturing order has reserved such goods at
     /// its location too. Odoo would take any further unit out of those reservations.
-    async fn limit(&self, one: &DeliveryMove, of: &Delivery) -> Result<Option<i64>, ApiError> {
+    async fn limit(&self, one: &DeliveryMove, of: &Delivery) -> Result<Option<Amount>, ApiError> {
         let field = self.odoo.session().await?.version.line_reserved_units();
         let domain = json!([
             ["product_id", "=", one.product],
@@ -298,7 +342,7 @@ impl OdooErp {
         }
         let own = lines.iter().filter(|line| holder(line) == Some(one.id));
         let reserved: f64 = own.filter_map(|line| line.get(field)?.as_f64()).sum();
-        Ok(Some(channels::json::whole_units(reserved).unwrap_or(0)))
+        Ok(Some(channels::json::amount(reserved).unwrap_or_default()))
     }
 
     /// Calls a method of transfers.
@@ -323,11 +367,10 @@ impl OdooErp {
 
 impl Run<'_> {
     async fn carry_out(&mut self) -> Result<(), Stop> {
-        self.check_kits().await?;
         let (mut goods, elsewhere) = self.goods().await?;
         self.set_demand(&goods).await?;
         let all = |one: &Goods| one.units(&self.delivery, false) + one.units(&self.delivery, true);
-        let before: Vec<i64> = goods.iter().map(all).collect();
+        let before: Vec<Amount> = goods.iter().map(all).collect();
         if self.ship(&mut goods).await? {
             // A type of operation may drop the rest of a transfer instead of making a backorder.
             for (one, all) in goods.iter_mut().zip(before) {
@@ -352,28 +395,15 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Makes no delivery with the rounded components of a kit. It would take too much off Odoo's books.
-    async fn check_kits(&self) -> Result<(), Stop> {
-        let Self { plan, delivery, .. } = self;
-        if plan.kits.is_empty() || plan.due.is_empty() || !delivery.is_missing {
-            return Ok(());
-        }
-        let bills = self.erp.kits().await?;
-        let rounded = plan.kits.iter().find_map(|sku| {
-            let bill = bills.iter().find(|bill| match plan.products.get(sku) {
-                Some(id) => bill.product.listing == id.to_string(),
-                None => bill.product.sku.as_ref() == Some(sku),
-            });
-            Some(format!("ship the kit {sku:?} by hand, because {}", bill?.rounding()?))
-        });
-        rounded.map_or(Ok(()), |why| Err(Stop::Waits(why)))
-    }
-
     /// The goods of the delivery, and the lines that need none: services, and goods at locations that Odoo lacks.
     async fn goods(&mut self) -> Result<(Vec<Goods>, Vec<DeliveryLine>), Stop> {
         let Self { erp, plan, delivery, .. } = self;
         let gone = self.sent.iter().filter(|line| line.among(&plan.due).is_none());
-        let gone = gone.map(|line| DeliveryLine { wanted: 0, shipped: 0, ..line.clone() });
+        let gone = gone.map(|line| DeliveryLine {
+            wanted: Amount::ZERO,
+            shipped: Amount::ZERO,
+            ..line.clone()
+        });
         let is_in_odoo = |line: &DeliveryLine| {
             erp.known.locations.values().any(|of| composed(of) == composed(&line.location))
         };
@@ -402,19 +432,28 @@ impl Run<'_> {
             };
             let warehouse = erp.warehouse(&due.location).await?;
             let (lines, demand) = (Vec::new(), None);
-            let new = Goods { lines, product, demand, is_shipped: false, is_blocked: false };
+            let new = Goods {
+                lines,
+                product,
+                step: Amount::ONE,
+                demand,
+                is_shipped: false,
+                is_blocked: false,
+            };
             goods.entry(sku.clone()).or_insert(new).lines.push((due, warehouse));
         }
         for one in goods.values_mut() {
+            one.step = erp.step(one).await?;
             let sent = || one.lines.iter().map(|(line, _)| (line, line.among(&self.sent)));
-            let is_edited = sent().any(|(due, sent)| due.wanted != sent.map_or(0, |of| of.wanted));
-            let sent: i64 = sent().filter_map(|(_, sent)| Some(sent?.shipped)).sum();
+            let is_edited =
+                sent().any(|(due, sent)| due.wanted != sent.map_or(Amount::ZERO, |of| of.wanted));
+            let sent: Amount = sent().filter_map(|(_, sent)| Some(sent?.shipped)).sum();
             let (wanted, shipped) = (one.due(|line| line.wanted), one.due(|line| line.shipped));
             let (done, open) = (one.units(delivery, true), one.units(delivery, false));
-            one.is_shipped = shipped > sent;
+            one.is_shipped = one.lines.iter().map(|(line, _)| line.shipped).sum::<Amount>() > sent;
             // Somebody has cancelled or deleted units. If the order ships them nevertheless, the books need that.
             let is_lost = one.is_shipped && !delivery.is_short && done + open < shipped;
-            one.demand = (is_edited || is_lost).then(|| (wanted - done).max(0));
+            one.demand = (is_edited || is_lost).then(|| (wanted - done).positive());
         }
         Ok((goods.into_values().collect(), others))
     }
@@ -422,7 +461,7 @@ impl Run<'_> {
     /// Sets the demand of the open moves, and has Odoo reserve their units.
     async fn set_demand(&mut self, goods: &[Goods]) -> Result<(), Stop> {
         let (erp, delivery) = (self.erp, &self.delivery);
-        let mut demands: BTreeMap<u64, i64> = BTreeMap::new();
+        let mut demands: BTreeMap<u64, Amount> = BTreeMap::new();
         let mut added: BTreeMap<u64, (Warehouse, Vec<Value>)> = BTreeMap::new();
         for (one, demand) in goods.iter().filter_map(|one| Some((one, one.demand?))) {
             for (line, warehouse, demand) in one.divide(delivery, demand, &mut demands) {
@@ -432,7 +471,7 @@ impl Run<'_> {
                     let new = self.new_move(&one.product, &line.sku, warehouse, demand).await?;
                     added.entry(warehouse.operation).or_insert((warehouse, Vec::new())).1.push(new);
                 } else if one.units_at(delivery, line, false) != demand {
-                    demands.extend(open.into_iter().zip(once(demand).chain(repeat(0))));
+                    demands.extend(open.into_iter().zip(once(demand).chain(repeat(Amount::ZERO))));
                 }
             }
         }
@@ -440,7 +479,7 @@ impl Run<'_> {
         for transfer in delivery.transfers.iter().filter(|one| one.is_open()) {
             let own = || delivery.moves.iter().filter(|one| one.transfer == transfer.id);
             let set = own().filter_map(|one| {
-                Some(json!([1, one.id, { "product_uom_qty": demands.get(&one.id)? }]))
+                Some(json!([1, one.id, { "product_uom_qty": number(*demands.get(&one.id)?) }]))
             });
             let mut commands: Vec<Value> = set.collect();
             let new = added.remove(&transfer.picking_type_id.0).map(|of| of.1).unwrap_or_default();
@@ -484,11 +523,11 @@ impl Run<'_> {
         product: &Product,
         sku: &str,
         warehouse: Warehouse,
-        units: i64,
+        units: Amount,
     ) -> Result<Value, ApiError> {
         let Warehouse { stock, operation, company } = warehouse;
         let mut fields = json!({
-            "origin": self.plan.name, "product_id": product.id, "product_uom_qty": units,
+            "origin": self.plan.name, "product_id": product.id, "product_uom_qty": number(units),
             "location_id": stock, "location_dest_id": self.erp.known.customers.first(),
             "picking_type_id": operation, "company_id": company,
         });
@@ -522,7 +561,7 @@ impl Run<'_> {
 
     /// Chooses the units to validate, by move. Units that Odoo has not reserved for them are among these only if it has
     /// none reserved for others.
-    async fn shipments(&mut self, goods: &mut [Goods]) -> Result<BTreeMap<u64, i64>, Stop> {
+    async fn shipments(&mut self, goods: &mut [Goods]) -> Result<BTreeMap<u64, Amount>, Stop> {
         let ships =
             |one: &&mut Goods| one.product.tracking == "none" && one.to_ship(&self.delivery) > 0;
         let goods: Vec<&mut Goods> = goods.iter_mut().filter(ships).collect();
@@ -540,7 +579,7 @@ impl Run<'_> {
                 limits.extend(self.erp.limit(open, delivery).await?.map(|most| (open.id, most)));
             }
             let shipped = one.shipments(delivery, &limits);
-            one.is_blocked = shipped.values().sum::<i64>() < one.to_ship(delivery);
+            one.is_blocked = shipped.values().copied().sum::<Amount>() < one.to_ship(delivery);
             all.extend(shipped);
         }
         Ok(all)
@@ -556,10 +595,10 @@ impl Run<'_> {
             let own = delivery.moves.iter().filter(|one| one.transfer == transfer);
             let commands = own.map(|one| match shipped.get(&one.id) {
                 Some(units) if version.picks() => {
-                    json!([1, one.id, { "quantity": units, "picked": true }])
+                    json!([1, one.id, { "quantity": number(*units), "picked": true }])
                 }
                 None if version.picks() => json!([1, one.id, { "picked": false }]),
-                units => json!([1, one.id, { "quantity_done": units.unwrap_or(&0) }]),
+                units => json!([1, one.id, { "quantity_done": number(units.copied().unwrap_or_default()) }]),
             });
             let vals = json!({ version.transfer_moves(): commands.collect::<Vec<_>>() });
             erp.change("write", &json!({ "ids": [transfer], "vals": vals })).await?;

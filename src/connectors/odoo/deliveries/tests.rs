@@ -23,7 +23,12 @@ fn moved(id: u64, from: u64, state: &str, units: f64) -> Value {
 }
 
 fn line(location: &str, wanted: i64, shipped: i64) -> DeliveryLine {
-    DeliveryLine { sku: "MUG".into(), location: location.into(), wanted, shipped }
+    DeliveryLine {
+        sku: "MUG".into(),
+        location: location.into(),
+        wanted: wanted.into(),
+        shipped: shipped.into(),
+    }
 }
 
 /// The response of an Odoo that has these moves and reservations, whatever was written.
@@ -56,6 +61,7 @@ fn respond(asked: &FakeRequest, moves: &[Value], reserved: &Value) -> Value {
         "product.product" => json!([{
             "id": 1, "default_code": "MUG", "active": false, "type": "consu", "tracking": "none", "uom_id": 1,
         }]),
+        "uom.uom" => json!([{ "id": 1, "rounding": 0.01 }]),
         _ => json!({}),
     }
 }
@@ -129,4 +135,19 @@ async fn units_that_are_reserved_for_others_stay() {
     assert!(waits.contains("reserved for others"), "{waits}");
     assert_eq!(run(short(), json!([held(9, 20.0)]), &sent, &due).await.0, Vec::<Value>::new());
     assert_eq!(run(short(), json!([held(1, 2.0)]), &sent, &due).await.0, [ships(1, 5)]);
+}
+
+// Odoo keeps two decimals. A delivery that asked for more would never be finished.
+#[tokio::test]
+async fn parts_of_units_are_delivered_as_odoo_keeps_them() {
+    let eighth = Amount::from_ticks(Amount::TICKS / 8);
+    let eighths = |shipped| {
+        [DeliveryLine { wanted: eighth * 2, shipped: eighth * shipped, ..line("main", 0, 0) }]
+    };
+    assert_eq!(run(Vec::new(), json!([]), &[], &eighths(0)).await.0[0][2]["product_uom_qty"], 0.25);
+    let (shipped, _) =
+        run(vec![moved(1, MAIN, "assigned", 0.25)], json!([]), &eighths(0), &eighths(1)).await;
+    assert_eq!(shipped, [json!([1, 1, { "quantity": 0.13, "picked": true }])]);
+    let moves = vec![moved(1, MAIN, "done", 0.13), moved(2, MAIN, "assigned", 0.12)];
+    assert_eq!(run(moves, json!([]), &eighths(0), &eighths(1)).await, (Vec::new(), String::new()));
 }

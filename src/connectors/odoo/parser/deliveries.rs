@@ -9,12 +9,13 @@ use channels::json;
 use channels::poll::PolledRecord;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use state::Amount;
 use state::erp::{ErpOrigin, OrderDelivery};
 use state::links::names::composed;
 use state::order::{OrderTraits, OriginalNumber};
 
-use super::order::{OrderImage, all, is_elsewhere, is_to_leave, order_move};
-use super::{MoveSettings, Picked, id, many2one, moved_units, picked, required, text, whole};
+use super::order::{OrderImage, all, demand, is_elsewhere, is_to_leave, order_move};
+use super::{MoveSettings, Picked, amount, exact_units, id, many2one, picked, required, text};
 
 /// The lists that describe some deliveries.
 #[derive(Clone, Debug, Default)]
@@ -67,7 +68,7 @@ pub struct DeliveryMove {
     /// The ledger's location of that; `None` for a warehouse that the ledger lacks.
     pub location: Option<String>,
     /// The units that have left, or else the demand.
-    pub units: i64,
+    pub units: Amount,
     /// True if they have left.
     pub is_done: bool,
     /// True if Odoo has reserved all its units.
@@ -119,9 +120,9 @@ pub fn read<T: AsRef<[u8]>>(
         let transfers: Vec<Transfer> = transfers.iter().filter(is_own).cloned().collect();
         let is_cut_short = |one: &Value| {
             let transfer = many2one(one, "picking_id").ok().flatten();
-            let left = order_move(one, settings, &picked).map_or(0, |moved| moved.quantity);
+            let left = order_move(one, settings, &picked).map_or(Amount::ZERO, |(_, exact)| exact);
             transfers.iter().any(|of| Some(of.id) == transfer && of.is("done"))
-                && whole(one, "product_qty").is_ok_and(|demand| left < demand)
+                && demand(one).is_ok_and(|demand| left < demand)
         };
         let is_short =
             moves.iter().any(is_cut_short) && !transfers.iter().any(|one| one.is("cancel"));
@@ -167,11 +168,11 @@ fn shipment(one: &Value, settings: &MoveSettings, picked: &Picked) -> Option<Del
     let location = if is_elsewhere(one, settings) {
         None
     } else if is_done {
-        Some(order_move(one, settings, picked).filter(|moved| !moved.is_return)?.location)
+        Some(order_move(one, settings, picked).filter(|(moved, _)| !moved.is_return)?.0.location)
     } else {
         Some(is_to_leave(one, settings).ok()??.clone())
     };
-    let units = if is_done { moved_units(one, picked) } else { whole(one, "product_qty") };
+    let units = if is_done { exact_units(one, picked).and_then(amount) } else { demand(one) };
     Some(DeliveryMove {
         id: id(one).ok()?,
         transfer: many2one(one, "picking_id").ok()??,

@@ -24,6 +24,7 @@ use channels::json::{self, shortened};
 use channels::{Parsed, Understood, Verified, time};
 use http::HeaderMap;
 use serde_json::Value;
+use state::Amount;
 use state::command::{Fact, StockMove};
 use state::erp::OrderDelivery;
 use state::ledger::MovementKind;
@@ -350,6 +351,10 @@ fn unit_factor(record: &Value) -> Result<f64, String> {
 fn factor(units: f64, others: f64) -> f64 {
     // If nothing was moved, the demand may be 0 in both units.
     if (units - others).abs() < f64::EPSILON { 1.0 } else { units / others }
+}
+
+fn amount(units: f64) -> Result<Amount, String> {
+    json::amount(units).ok_or_else(|| "a quantity is out of range".into())
 }
 
 fn rounded_down(units: f64) -> Result<i64, String> {

@@ -9,15 +9,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use channels::lines::OddLines;
 use channels::{Understood, json};
 use serde_json::Value;
+use state::Amount;
 use state::command::Fact;
-use state::erp::{ErpFact, ErpImage, ErpOrigin, LineLocation, OrderMove};
+use state::erp::{ErpFact, ErpImage, ErpOrigin, LineLocation, LineRemainders, OrderMove};
 use state::ledger::MovementKind;
 use state::order::{LineImage, OrderTraits};
 
 use super::poll::newest_ms;
 use super::{
-    MOVE_ID, MoveSettings, Picked, code, done_ms, id, many2one, moved_units, renamed, required,
-    text, way, whole,
+    MOVE_ID, MoveSettings, Picked, amount, code, done_ms, exact_units, id, many2one, number,
+    renamed, required, text, way,
 };
 
 /// The field with the final destination of a move, first since Odoo 20 and then since Odoo 18.
@@ -42,6 +43,11 @@ pub(super) fn grouped(body: &[u8], field: &str) -> Result<BTreeMap<u64, Vec<Valu
         }
     }
     Ok(groups)
+}
+
+/// The amount that a move is to move, in the product's unit of measure.
+pub(super) fn demand(one: &Value) -> Result<Amount, String> {
+    amount(number(one, "product_qty")?).map_err(|why| format!("product_qty: {why}"))
 }
 
 fn has_ended(one: &Value) -> bool {
@@ -73,24 +79,26 @@ pub(super) fn is_elsewhere(one: &Value, settings: &MoveSettings) -> bool {
         && end("location_dest_id").is_some_and(|to| settings.customers.contains(&to))
 }
 
-/// The shipment or return that a move is, without its line. A move that cannot be counted is none.
+/// The shipment or return that a move is, without its line, and its exact amount. A move that cannot be counted is none.
 pub(super) fn order_move(
     one: &Value,
     settings: &MoveSettings,
     picked: &Picked,
-) -> Option<OrderMove> {
+) -> Option<(OrderMove, Amount)> {
     let (kind, location, _) = way(one, settings).ok()?.ok()?;
     let is_return = kind == MovementKind::Return;
     let counts =
         text(one, "state") == Some("done") && (is_return || kind == MovementKind::Fulfilment);
-    Some(OrderMove {
+    let exact = exact_units(one, picked).and_then(amount).ok().filter(|units| *units > 0)?;
+    let moved = OrderMove {
         id: format!("{MOVE_ID}{}", id(one).ok().filter(|_| counts)?),
         line: String::new(),
         is_return,
-        quantity: moved_units(one, picked).ok().filter(|units| *units > 0)?,
+        quantity: json::quantity(exact.floor()).ok()?,
         location: location.clone(),
         version: done_ms(one).ok()?,
-    })
+    };
+    Some((moved, exact))
 }
 
 /// An image that is being made.
@@ -141,14 +149,22 @@ impl<'a> OrderImage<'a> {
             *sum = sum.saturating_add(more);
         };
         let mut done = Vec::new();
+        let mut parts =
+            self.erp.order.remainders.get(&product.to_string()).copied().unwrap_or_default();
         for one in moves {
             if let Some(location) = is_to_leave(one, self.settings)? {
-                hold(location, whole(one, "product_qty")?.max(0));
-            } else if let Some(moved) = order_move(one, self.settings, self.picked) {
-                if !moved.is_return {
+                let demand = demand(one)?.positive();
+                hold(location, demand.floor());
+                parts.wanted += demand.remainder();
+            } else if let Some((moved, exact)) = order_move(one, self.settings, self.picked) {
+                if moved.is_return {
+                    parts.returned += exact.remainder();
+                } else {
                     hold(&moved.location, moved.quantity);
+                    parts.wanted += exact.remainder();
+                    parts.shipped += exact.remainder();
                 }
-                done.push(OrderMove { line: id.into(), ..moved });
+                done.extend((moved.quantity > 0).then(|| OrderMove { line: id.into(), ..moved }));
             }
         }
         let quantity = json::quantity(units.values().copied().fold(0, i64::saturating_add))?;
@@ -158,6 +174,9 @@ impl<'a> OrderImage<'a> {
         let located = main.map(|location| LineLocation { line: id.into(), location, units });
         self.erp.locations.extend(located);
         self.erp.moves.extend(done);
+        if parts != LineRemainders::default() {
+            self.erp.order.remainders.insert(product.to_string(), parts);
+        }
         let listing = Some(product.to_string());
         Ok(LineImage { id: id.into(), listing, sku, quantity, ..LineImage::default() })
     }

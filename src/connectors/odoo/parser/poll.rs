@@ -5,6 +5,7 @@ use channels::{Understood, json, time};
 use serde_json::{Value, json};
 use state::command::{Fact, StockMove};
 use state::erp::{ErpFact, RecordMark};
+use state::ledger::MovementKind;
 
 use super::{
     MOVE_ID, MoveSettings, Picked, code, exact_units, has_fraction, id, is_told_by_order, many2one,
@@ -39,7 +40,7 @@ pub(super) fn polled_move(
 /// The record that says where the ledger lacks a part of a unit of a move; `None` for a move of whole units.
 fn rounded(record: &Value, settings: &MoveSettings, picked: &Picked) -> Option<PolledRecord> {
     exact_units(record, picked).ok().filter(|units| has_fraction(*units))?;
-    let (_, from, to) = way(record, settings).ok()?.ok()?;
+    let (kind, from, to) = way(record, settings).ok()?.ok()?;
     let (id, product) = (id(record).ok()?, many2one(record, "product_id").ok()??);
     let facts = [from].into_iter().chain(to).enumerate().map(|(end, location)| {
         Fact::Erp(ErpFact::Rounded {
@@ -47,6 +48,7 @@ fn rounded(record: &Value, settings: &MoveSettings, picked: &Picked) -> Option<P
             listing: product.to_string(),
             sku: code(record).ok().flatten(),
             location: location.clone(),
+            is_arrival: end > 0 || matches!(kind, MovementKind::Receipt | MovementKind::Return),
         })
     });
     Some(polled(TOPIC, &json!({ "rounded": record }), Ok(Understood::Facts(facts.collect()))))

@@ -1,15 +1,16 @@
 //! Parses the stock of products: the units on hand, the free ones, and those that are on their way.
 //!
 //! A product has a quant for each lot, package and shelf. As in Odoo 19's `free_qty`, the free units are their sum less the
-//! reserved ones and those of expired lots. The open moves say what is reserved for whom. All sums are rounded down.
+//! reserved ones and those of expired lots. The open moves say what is reserved for whom.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use channels::poll::{PolledRecord, RecordsPage};
 use channels::{Understood, json};
 use serde_json::{Value, json};
+use state::Amount;
 use state::command::Fact;
-use state::erp::{ErpFact, FreeStock, OnHand, OpenMove, OrderDelivery};
+use state::erp::{ErpFact, FreeStock, OnHand, OpenMove, OrderDelivery, OrderedAmount};
 use state::limits::QUANTITY_MAX;
 
 use super::order::ENDS;
@@ -50,8 +51,9 @@ struct PlaceStock<'a> {
     reserved: f64,
     /// Unreserved units of expired lots.
     expired: f64,
-    /// Reserved units that no order commits in the ledger.
-    uncommitted: f64,
+    /// The parts of units that `reservations` leave out.
+    other: Amount,
+    ordered: OrderedAmount,
     reservations: Vec<OpenMove>,
     incoming: Vec<OpenMove>,
 }
@@ -111,9 +113,9 @@ fn place<'a>(
     Ok(settings.location(location).map(|location| (product, location.as_str())))
 }
 
-/// The whole units of a sum.
-fn bounded(units: f64) -> i64 {
-    rounded_down(units).unwrap_or(0).clamp(-QUANTITY_MAX, QUANTITY_MAX)
+/// The amount of a sum.
+fn bounded(units: f64) -> Amount {
+    json::amount(units).unwrap_or_default().clamp((-QUANTITY_MAX).into(), QUANTITY_MAX.into())
 }
 
 /// The ids of the moves that take the goods of a move further.
@@ -157,10 +159,12 @@ fn add_move<'a>(
         let (reserved, stock) =
             (number(one, field)? * unit_factor(one)?, places.entry(from).or_default());
         if is_committed(one, moves, settings) {
-            stock.uncommitted += (reserved - (number(one, "product_qty")? + 1e-6).floor()).max(0.0);
+            let units = json::quantity(whole(one, "product_qty")?)?;
+            stock.ordered.units += units;
+            stock.ordered.remainders += (bounded(reserved) - units).positive();
         } else {
             stock.reservations.extend(open(text(one, "reference"), rounded_down(reserved)?)?);
-            stock.uncommitted += reserved;
+            stock.other += bounded(reserved).remainder();
         }
         return Ok(());
     }
@@ -202,21 +206,26 @@ impl<'a> PlaceStock<'a> {
             listing: product.to_string(),
             sku: None,
             location: Some(location.to_string()),
-            quantity: bounded(self.on_hand),
+            quantity: bounded(self.on_hand).floor(),
             version,
         }]))
     }
 
     fn free(self, is_archived: bool) -> FreeStock {
-        let Self { on_hand, reserved, expired, uncommitted, reservations, incoming, .. } = self;
-        let units = bounded(on_hand - reserved - expired).max(0);
-        let taken = bounded(on_hand) - bounded(on_hand - uncommitted - expired);
-        let (listed, expired) =
-            (reservations.iter().map(|one| one.units).sum::<i64>(), bounded(expired));
-        let other = (taken - listed - expired).max(0);
-        let mut free = FreeStock { units, reservations, expired, archived: 0, other, incoming };
+        let Self { on_hand, reserved, expired, other, ordered, reservations, incoming, .. } = self;
+        let (units, expired) = (bounded(on_hand - reserved - expired).positive(), bounded(expired));
+        let ordered = Some(ordered).filter(|ordered| ordered.remainders > 0);
+        let mut free = FreeStock {
+            units,
+            reservations,
+            expired,
+            archived: Amount::ZERO,
+            other,
+            ordered,
+            incoming,
+        };
         if is_archived {
-            free = FreeStock { units: 0, archived: units, incoming: Vec::new(), ..free };
+            free = FreeStock { units: Amount::ZERO, archived: units, incoming: Vec::new(), ..free };
         }
         free.shorten();
         free

@@ -210,7 +210,7 @@ impl Week {
         let parts = self.erp.kits().await.unwrap().remove(0).parts.unwrap().into_iter();
         let components = Some(
             parts
-                .map(|(part, units)| (part.sku.unwrap(), channels::kits::counted_units(units)))
+                .map(|(part, units)| (part.sku.unwrap(), channels::json::amount(units).unwrap()))
                 .collect(),
         );
         self.apply(Command::Map {

@@ -203,7 +203,7 @@ async fn components(visit: &Visit) -> Result<Vec<Component>, Refusal> {
         } else if !part.trim().is_empty() {
             // The API would create a misspelt SKU, and the pack would be sold out.
             let sku = current(visit, &part).await?.sku;
-            components.push(Component { sku, quantity: whole("Units", &each)? });
+            components.push(Component::new(sku, whole("Units", &each)?));
         }
     }
     Ok(components)

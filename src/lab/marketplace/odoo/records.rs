@@ -125,7 +125,11 @@ pub(super) fn of(book: &OrderBook, doubles: &DoubleQuants, model: &str) -> Optio
             firsts.map(|(_, item, own)| product(item, own)).collect()
         }
         "uom.uom" => {
-            vec![OdooRecord::new(UNITS, 0, [("name", json!("Units")), ("factor", float(1))])]
+            vec![OdooRecord::new(
+                UNITS,
+                0,
+                [("name", json!("Units")), ("factor", float(1)), ("rounding", json!(0.01))],
+            )]
         }
         "stock.picking" => Vec::new(),
         "stock.warehouse" => {

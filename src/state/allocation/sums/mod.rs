@@ -195,7 +195,7 @@ pub fn spread(locations: &[String], units: i64, has: impl Fn(&str) -> i64) -> Ve
 /// there. The units that a location lacks come off the other locations of its sums.
 pub(crate) fn supplies<'a>(
     lists: impl Iterator<Item = &'a [String]>,
-    mut units: impl FnMut(&str, bool) -> i64,
+    mut units: impl FnMut(&str, bool) -> i128,
 ) -> Supplies {
     // Short lists come first, so that each list gets a fixed number once if that is possible.
     let lists: BTreeSet<(usize, &[String])> = lists.map(|list| (list.len(), list)).collect();
@@ -207,7 +207,7 @@ pub(crate) fn supplies<'a>(
         }
     }
     for location in lists.iter().flat_map(|(_, list)| *list) {
-        let here = || i128::from(units(location, firsts.contains(location)));
+        let here = || units(location, firsts.contains(location));
         found.entry(Id::from(location)).or_insert_with(here);
     }
     let short = found.iter().filter(|(_, units)| **units < 0).map(|(at, _)| at.clone());

@@ -10,8 +10,8 @@ use crate::Id;
 /// Units by location, none below 0.
 pub(crate) type Supplies = BTreeMap<Id, i128>;
 
-/// More units than all locations can have, and few enough to be added up.
-pub(super) const ENDLESS: i128 = 1 << 90;
+/// More units or ticks than all locations can have, and few enough to be added up.
+pub(super) const ENDLESS: i128 = 1 << 118;
 
 /// Locations and their takers.
 #[derive(Clone, Debug, Default)]

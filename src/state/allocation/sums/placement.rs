@@ -12,12 +12,12 @@ use core::slice::from_ref;
 
 use super::network::{ENDLESS, Network};
 use super::{narrow, supplies};
-use crate::Id;
 use crate::channel::Channel;
 use crate::limits::LEVEL_MAX;
 use crate::listing::{Listing, ListingKey};
 use crate::machine::data::Data;
 use crate::stock::kits::Parts;
+use crate::{Amount, Id};
 
 /// The units that a listing needs in a placement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,7 +37,7 @@ pub(crate) struct Placements(BTreeMap<(Demand, String), Arc<Placement>>);
 /// The placement of all listings that compete with each other, directly or through kits.
 #[derive(Debug, Default)]
 pub(super) struct Placement {
-    /// By stocked SKU.
+    /// By stocked SKU, in [ticks](Amount::TICKS).
     pub(super) networks: BTreeMap<String, Network>,
     /// By SKU and listing.
     claims: BTreeMap<(Id, ListingKey), Claim>,
@@ -66,15 +66,15 @@ impl Placement {
         let mut got = units;
         for (part, each) in parts {
             let Some(network) = self.networks.get_mut(part) else { continue };
-            got = got.min(network.take(locations, units * i128::from(*each)) / i128::from(*each));
+            got = got.min(network.take(locations, units * each.ticks()) / each.ticks());
         }
         got
     }
 
     /// Ties as many units of a kit to a location as its components allow there, up to `most`.
     fn tie(&mut self, parts: &Parts, location: &String, most: i128) -> i128 {
-        let room = |(part, each): &(String, i64)| {
-            Some(self.networks.get(part)?.room(from_ref(location)) / i128::from(*each))
+        let room = |(part, each): &(String, Amount)| {
+            Some(self.networks.get(part)?.room(from_ref(location)) / each.ticks())
         };
         let units = parts.iter().filter_map(room).fold(most, i128::min);
         self.take(parts, from_ref(location), units)
@@ -127,7 +127,8 @@ impl Data {
         let mut placement = Placement::default();
         for part in family.iter().filter(|sku| self.kits.components(sku).is_none()) {
             let lists = sellers.iter().map(|seller| seller.sources);
-            let units = supplies(lists, |at, is_first| self.saleable_at(part, None, at, is_first));
+            let units =
+                supplies(lists, |at, is_first| self.saleable_at(part, None, at, is_first).ticks());
             placement.networks.insert(part.clone(), Network::new(units));
         }
         let (mut kits, singles): (Vec<_>, Vec<_>) =
@@ -170,12 +171,12 @@ impl Data {
         let holders = kits.iter().map(String::as_str).chain([part]);
         let sellers: Vec<Seller<'_>> = holders.flat_map(|sku| self.sellers(sku)).collect();
         let lists = sellers.iter().map(|seller| seller.sources);
-        let mut network = Network::new(supplies(lists, |at, _| self.covered_at(part, at)));
+        let mut network = Network::new(supplies(lists, |at, _| self.covered_at(part, at).ticks()));
         for Seller { sku, channel, listing, sources, .. } in &sellers {
             let exposure = i128::from(self.exposure_of(channel, listing).unwrap_or(0));
-            network.take(sources, exposure * i128::from(self.kits.units_of(sku, part)));
+            network.take(sources, exposure * self.kits.units_of(sku, part).ticks());
         }
-        narrow(network.lacking())
+        Amount::from_ticks(network.lacking()).ceil()
     }
 }
 
@@ -205,14 +206,14 @@ impl Placements {
         for (part, each) in &parts {
             let mut network = all.networks.get(part).cloned().unwrap_or_default();
             for (locations, units) in claim.iter().flat_map(|claim| &claim.taken) {
-                network.release(locations, units * i128::from(*each));
+                network.release(locations, units * each.ticks());
             }
             others.networks.insert(part.clone(), network);
         }
         narrow(if data.kits.components(sku).is_some() {
             sources.iter().map(|location| others.tie(&parts, location, ENDLESS)).sum()
         } else {
-            others.take(&parts, sources, ENDLESS)
+            others.take(&parts, sources, ENDLESS / Amount::TICKS)
         })
     }
 

@@ -5,9 +5,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::slice::from_ref;
 
-use super::narrow;
 use super::network::Network;
 use super::placement::Demand;
+use crate::Amount;
 use crate::allocation::Exposures;
 use crate::machine::data::Data;
 use crate::stock::kits::Parts;
@@ -72,15 +72,16 @@ impl<'a> Router<'a> {
         let mut most = i64::MAX;
         for (part, each) in &self.parts {
             let there = match reach {
-                Reach::Free | Reach::Any => data.available(part, location),
+                Reach::Free | Reach::Any => data.available_amount(part, location),
                 Reach::FreeAhead | Reach::AnyAhead => {
                     data.saleable_at(part, Some(channel), location, is_first)
                 }
             };
-            let there = there.saturating_sub(data.held_at(part, location, &mut self.exposures));
-            most = most.min(there.div_euclid(*each).saturating_sub(taken));
+            let there = there - data.held_at(part, location, &mut self.exposures);
+            most = most.min(there.div_floor(*each).saturating_sub(taken));
             if let Some(network) = self.networks.get(part).filter(|_| reach < Reach::Any) {
-                most = most.min(narrow(network.room(from_ref(location))) / each);
+                most =
+                    most.min(Amount::from_ticks(network.room(from_ref(location))).div_floor(*each));
             }
         }
         most.max(0)
@@ -106,7 +107,7 @@ impl<'a> Router<'a> {
     pub(crate) fn take_at(&mut self, location: &'a String, units: i64) {
         for (part, each) in self.parts.iter().filter(|_| units > 0) {
             if let Some(network) = self.networks.get_mut(part) {
-                network.take(from_ref(location), i128::from(units) * i128::from(*each));
+                network.take(from_ref(location), (*each * units).ticks());
             }
         }
         *self.taken.entry(location).or_default() += units;

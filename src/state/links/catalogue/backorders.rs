@@ -12,7 +12,7 @@ use super::{CatalogueEntry, EntrySet};
 use crate::links::names::Listed;
 use crate::machine::State;
 use crate::order::{Order, OrderLine, OrderSet};
-use crate::{Data, Id, Millis, Reply};
+use crate::{Amount, Data, Id, Millis, Reply};
 
 /// The units of an order line that are committed at one location.
 struct OpenUnits {
@@ -151,12 +151,12 @@ impl State {
             let placed = order.placed_at();
             for (id, line) in &order.lines {
                 let as_part = line.parts.iter().find(|(part, _)| part == sku).map(|of| of.1);
-                let as_whole = (line.sku.as_deref() == Some(sku)).then_some(1);
+                let as_whole = (line.sku.as_deref() == Some(sku)).then_some(Amount::ONE);
                 let Some(each) = as_part.or(as_whole) else { continue };
                 let may_wait = self.may_backorder(&place.0, line, placed)
                     && (erp_knows_all || order.erp.is_none());
                 for (location, units) in line.committed_at(order.places.get(id)) {
-                    let units = units.saturating_mul(each).max(0);
+                    let units = (each * units).ceil().max(0);
                     open.push(OpenUnits { placed, location: location.into(), units, may_wait });
                 }
             }

@@ -5,7 +5,6 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use super::{DEMAND_PARTS, Holder, QuotaGrant, QuotaVerdict, Size};
-use crate::NodeId;
 use crate::command::UnitsToHold;
 use crate::command::reply::Lacking;
 use crate::limits::{
@@ -16,6 +15,7 @@ use crate::machine::State;
 use crate::machine::data::Data;
 use crate::stock::kits::Parts;
 use crate::stock::reservation::ReservedLine;
+use crate::{Amount, NodeId};
 
 impl Data {
     /// The target size of each holder's quota of a SKU at a location. What may lie in quotas is divided by recent
@@ -169,7 +169,7 @@ impl State {
         let mut here: BTreeMap<(&str, String), i64> = BTreeMap::new();
         let (mut lines, mut lacking) = (Vec::new(), Vec::new());
         for line in &asked.lines {
-            let parts = Parts::from([(line.sku.clone(), 1)]);
+            let parts = Parts::from([(line.sku.clone(), Amount::ONE)]);
             let mut most: Option<(i64, String)> = None;
             for location in self.locations(line, asked.channel.as_deref(), &parts) {
                 let place = (line.sku.as_str(), location);

@@ -5,6 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::{Cart, CartLine, LackingListing};
+use crate::Amount;
 use crate::allocation::Other;
 use crate::limits::{LACKING_LISTINGS_MAX, ORDER_LINES_MAX, QUANTITY_MAX};
 use crate::listing::Place;
@@ -73,7 +74,7 @@ impl State {
         let sources = channel.sources_of(&listing);
         let is_managed = !channel.definition.shadow && !channel.is_left_alone();
         // The first reading decides whether a listing is uncounted. A channel without pushes is never read.
-        let is_stocked = |at: &String| data.scarcest(sku, |part| data.on_hand(part, at)) > 0;
+        let is_stocked = |at: &String| data.scarcest(sku, |part| data.on_hand(part, at).into()) > 0;
         let is_known = listing.shown.is_some()
             || data.is_counted_in(sku, sources)
             || !channel.definition.pushes && sources.iter().any(is_stocked);
@@ -89,11 +90,12 @@ impl State {
         }
         let unsold = data.saleable_less(sku, name, sources, |part, at| {
             let all = data.others(part, at, None);
-            all.iter().map(|other| self.taken_by(other)).fold(0, i64::saturating_add)
+            all.iter().map(|other| self.taken_by(other)).sum()
         });
         let unsold = unsold.saturating_add(listing.carried());
-        let limit = data
-            .scarcest(sku, |part| data.stock.get(part).map_or(0, |of| of.margins.get().backorder));
+        let limit = data.scarcest(sku, |part| {
+            data.stock.get(part).map_or(0, |of| of.margins.get().backorder).into()
+        });
         if limit > 0 {
             return Some(unsold.saturating_add(limit).max(0));
         }
@@ -108,14 +110,14 @@ impl State {
 
     /// The stock that a listing holds, or has sold without an order so far. A protected shop sells only held units, so
     /// its missing units are among these, and never among the withheld ones.
-    fn taken_by(&self, other: &Other) -> i64 {
+    fn taken_by(&self, other: &Other) -> Amount {
         let units = if self.data.protection(other.key.channel()).is_active {
             let withheld = self.data.withheld(&other.key, &other.sku).min(other.held);
             other.held.max(other.missing.saturating_add(withheld))
         } else {
             other.held.saturating_add(other.missing)
         };
-        units.saturating_mul(other.each)
+        other.each * units
     }
 
     /// Returns true if the shop or its catalogue allows backorders of a line, and no person has called them unintended.

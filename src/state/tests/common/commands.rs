@@ -284,6 +284,14 @@ fn settings(taste: Taste) -> BoxedStrategy<Command> {
         proptest::option::of(units(taste)),
     );
     let settings = wanted.prop_map(|(sku, components, backorder, low_at)| {
+        // Three in four of the kits have whole units.
+        let each = if low_at.is_none() && backorder.is_some() {
+            super::words::amount("0.75")
+        } else {
+            1.into()
+        };
+        let components =
+            components.map(|all| all.into_iter().map(|(sku, units)| (sku, each * units)).collect());
         let settings = SkuSettings { components, backorder, low_at, ..SkuSettings::default() };
         Command::Map { sku, settings }
     });

@@ -5,26 +5,26 @@ use std::fmt::Write as _;
 use state::command::Fact;
 use state::erp::{
     DatabaseEvent, DatabaseStage, DeliveryLine, DeliveryReport, ErpFact, ErpImage, ErpOrder,
-    ErpOrigin, FreeStock, LineLocation, OnHand, OpenMove, OrderMove,
+    ErpOrigin, FreeStock, LineLocation, LineRemainders, OnHand, OpenMove, OrderMove, OrderedAmount,
 };
 use state::order::{LineImage, OrderTraits, OriginalNumber};
-use state::{Data, Millis};
+use state::{Amount, Data, Millis};
 
-use super::words::{image_line, option, place_of};
+use super::words::{amount, amount_of, image_line, option, place_of};
 
 /// `MUG*20 CUP*3@outlet`: the quantities of a poll.
 pub fn on_hand(began: Millis, rows: &[&str]) -> Fact {
     let rows = rows.iter().map(|word| {
         let (sku, location, units) = place_of(word);
-        OnHand { listing: sku.clone(), sku: Some(sku), location, units, free: None }
+        OnHand { listing: sku.clone(), sku: Some(sku), location, units: units.into(), free: None }
     });
     Fact::Erp(ErpFact::OnHand { began, rows: rows.collect() })
 }
 
 /// One row of a poll with its free units: `MUG*20 free=5 expired=2 archived=1`. `held:M1=MO1*3` is a reservation with its id
-/// and its reference, and `due:M2=PO*30` an expected receipt.
+/// and its reference, and `due:M2=PO*30` an expected receipt. `ordered=2.5` is the reservation of an order.
 pub fn free(began: Millis, row: &str, words: &[&str]) -> Fact {
-    let number = |name| option(words, name).map_or(0, |units| units.parse().unwrap());
+    let number = |name| option(words, name).map_or(Amount::ZERO, amount);
     let moves = |kind| {
         let all = words.iter().filter_map(|word| word.strip_prefix(kind)?.split_once('='));
         let open = all.map(|(id, units)| {
@@ -38,10 +38,13 @@ pub fn free(began: Millis, row: &str, words: &[&str]) -> Fact {
         reservations: moves("held:"),
         expired: number("expired"),
         archived: number("archived"),
-        other: 0,
+        other: Amount::ZERO,
+        ordered: option(words, "ordered")
+            .map(amount)
+            .map(|of| OrderedAmount { units: of.floor(), remainders: of.remainder() }),
         incoming: moves("due:"),
     });
-    let (sku, location, units) = place_of(row);
+    let ((sku, units), location) = (amount_of(row), "main".into());
     let rows = vec![OnHand { listing: sku.clone(), sku: Some(sku), location, units, free }];
     Fact::Erp(ErpFact::OnHand { began, rows })
 }
@@ -49,7 +52,7 @@ pub fn free(began: Millis, row: &str, words: &[&str]) -> Fact {
 /// The report that a movement had a part of a unit.
 pub fn rounded(id: &str, sku: &str) -> Fact {
     let (id, listing, location) = (id.into(), sku.into(), "main".into());
-    Fact::Erp(ErpFact::Rounded { id, listing, sku: None, location })
+    Fact::Erp(ErpFact::Rounded { id, listing, sku: None, location, is_arrival: false })
 }
 
 /// The report that a poll had no product for a SKU.
@@ -62,6 +65,7 @@ pub fn unreported(sku: &str) -> Fact {
 /// `of=1001` names an original, `from=shop` its
 /// channel, and `ordered:MUG*2` the goods as they were ordered. `marked`, `returns` and `delivery` say who made it.
 /// `unfinished` is a delivery whose rest is not given up, and `elsewhere` one that a warehouse outside the ledger has shipped.
+/// `rest:MUG*0.5` is a part of a unit beyond a line, which has left with `shipped`.
 pub fn sale(order: &str, version: Millis, words: &[&str]) -> Fact {
     let all = |kind: &'static str| words.iter().filter_map(move |word| word.strip_prefix(kind));
     let one_move = |word: &str, is_return| {
@@ -88,9 +92,23 @@ pub fn sale(order: &str, version: Millis, words: &[&str]) -> Fact {
     let origin =
         origins.into_iter().find(|(word, _)| words.contains(word)).map(|(_, origin)| origin);
     let is_elsewhere = words.contains(&"elsewhere");
+    let is_shipped = words.contains(&"shipped");
+    let rest = |(sku, wanted): (String, Amount)| {
+        (
+            sku,
+            LineRemainders {
+                wanted,
+                shipped: wanted * i64::from(is_shipped),
+                returned: Amount::ZERO,
+            },
+        )
+    };
     let kept = ErpOrder {
         origin: origin.unwrap_or_default(),
-        has_shipped: !moves.is_empty() && !words.contains(&"unfinished") || is_elsewhere,
+        has_shipped: !moves.is_empty() && !words.contains(&"unfinished")
+            || is_elsewhere
+            || is_shipped,
+        remainders: all("rest:").map(amount_of).map(rest).collect(),
         ships_elsewhere: is_elsewhere,
         ordered: all("ordered:").map(|word| image_line(&format!("={word}"))).collect(),
     };

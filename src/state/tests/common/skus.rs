@@ -12,7 +12,7 @@ use state::skus::{SkuEdit, SkuMerge, SkuOrder, SkuSearch};
 use state::{Command, Data};
 
 use super::Node;
-use super::words::{option, units_of};
+use super::words::{amount_of, option};
 
 pub fn merge(from: &str, into: &str, is_rename: bool) -> Command {
     super::ask(ApiRequest::MergeSku(SkuMerge { from: from.into(), into: into.into(), is_rename }))
@@ -90,7 +90,7 @@ fn row(node: &Node, what: &str, sku: String, rest: &[&str]) -> (ChangeKind, Chan
             )
         }
         _ => {
-            let components = Some(rest.iter().map(|part| units_of(part)).collect());
+            let components = Some(rest.iter().map(|part| amount_of(part)).collect());
             (
                 ChangeKind::Kits,
                 ChangeRows::Skus(vec![SkuRow { sku, components, ..SkuRow::default() }]),

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use state::Millis;
 use state::allocation::policy::{Buffer, Each, Preorders, Weights};
 use state::allocation::{Mode, Policy};
 use state::command::origin::Lane;
@@ -18,6 +17,7 @@ use state::stock::escrow::events::{QuotaEventKind, QuotaReservation};
 use state::stock::escrow::{Holder, Size};
 use state::stock::reservation::ReservedLine;
 use state::sync::held::{UnpaidLine, UnpaidOrder};
+use state::{Amount, Millis};
 
 use super::{START, definition, image_of, refund, request};
 
@@ -268,6 +268,19 @@ pub fn movement(
 pub fn units_of(word: &str) -> (String, i64) {
     let (sku, units) = word.split_once('*').unwrap();
     (sku.into(), units.parse().unwrap())
+}
+
+/// `2` or `2.25`.
+pub fn amount(text: &str) -> Amount {
+    let (whole, decimals) = text.split_once('.').unwrap_or((text, ""));
+    let thousandths: i128 = format!("{whole}{decimals:0<3}").parse().unwrap();
+    Amount::from_ticks(thousandths * Amount::TICKS / 1_000)
+}
+
+/// `FLOUR*2.25`.
+pub fn amount_of(word: &str) -> (String, Amount) {
+    let (sku, units) = word.split_once('*').unwrap();
+    (sku.into(), amount(units))
 }
 
 /// `MUG*2@main`.

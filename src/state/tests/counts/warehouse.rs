@@ -40,7 +40,7 @@ impl Warehouse {
             new.book(MovementKind::Receipt, sku, OPENING, None);
             new.apply(common::map(sku, &[channel]));
         }
-        let components = Some(vec![("CUP".into(), 1), ("MUG".into(), 2)]);
+        let components = Some(vec![("CUP".into(), 1.into()), ("MUG".into(), 2.into())]);
         let settings = SkuSettings { components, ..SkuSettings::default() };
         new.apply(Command::Map { sku: "SET".into(), settings });
         new

@@ -131,7 +131,7 @@ impl World {
         node.apply(movements(vec![request("opening", MovementKind::Receipt, SKU, on_hand)]));
         for (name, each) in NAMES.iter().zip(each) {
             let sku = sold_as(each);
-            let components = (each > 1).then(|| vec![(SKU.into(), each)]);
+            let components = (each > 1).then(|| vec![(SKU.into(), each.into())]);
             let settings = SkuSettings { components, ..SkuSettings::default() };
             node.apply(Command::Map { sku: sku.into(), settings });
             let id = format!("{name}/{sku}");

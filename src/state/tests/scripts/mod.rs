@@ -57,8 +57,8 @@ use state::{Millis, State};
 
 use crate::common::told::{difference, drifts, noticed, show, told};
 use crate::common::words::{
-    carried_out, close, defined, duration, fact, holder, lane_of, mapping, movement, number,
-    option, place_of, policy_of, reservation, size, spec, units_of, what,
+    amount_of, carried_out, close, defined, duration, fact, holder, lane_of, mapping, movement,
+    number, option, place_of, policy_of, reservation, size, spec, what,
 };
 use crate::common::{self, Node, START, delivery, key};
 
@@ -182,7 +182,7 @@ struct Player {
 }
 
 fn kit(sku: &str, parts: &[&str]) -> Command {
-    let parts = parts.iter().map(|part| units_of(part)).collect();
+    let parts = parts.iter().map(|part| amount_of(part)).collect();
     let settings = SkuSettings { components: Some(parts), ..SkuSettings::default() };
     Command::Map { sku: sku.into(), settings }
 }

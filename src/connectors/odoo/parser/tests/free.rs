@@ -65,21 +65,20 @@ fn only_reservations_without_an_order_are_listed() {
         step(5, (PACKING, CUSTOMERS), 1.0, &json!({ "sale_line_id": [8, "S2"], "quantity": 0.0 })),
     ];
     let reservations = vec![open(3, "WH/3", 12)];
-    let expected = FreeStock { units: 4, reservations, expired: 10, ..FreeStock::default() };
+    let expected =
+        FreeStock { units: 4.into(), reservations, expired: 10.into(), ..FreeStock::default() };
     assert_eq!(free(&[(20.0, 16.0), (12.0, 2.0)], &moves, true), expected);
-    let archived = FreeStock { units: 0, archived: 4, ..expected };
+    let archived = FreeStock { units: 0.into(), archived: 4.into(), ..expected };
     assert_eq!(free(&[(20.0, 16.0), (12.0, 2.0)], &moves, false), archived);
 }
 
-// A sale of 2.5 commits 2. The third unit cannot be sold as a whole.
+// A sale of 2.5 commits 2. The ledger needs the rest to take it off sale.
 #[test]
-fn a_part_of_a_unit_takes_the_unit_off_sale() {
+fn the_reserved_part_of_a_unit_is_reported() {
     let sale = [step(1, (STOCK, CUSTOMERS), 2.5, &json!({ "sale_line_id": [7, "S1"] }))];
-    let of = |on_hand| free(&[(on_hand, 2.5)], &sale, true);
-    assert_eq!(
-        [(of(20.0).units, of(20.0).other), (of(20.5).units, of(20.5).other)],
-        [(17, 1), (18, 0)]
-    );
+    let FreeStock { units, ordered, other, .. } = free(&[(20.1, 2.5)], &sale, true);
+    let ordered = ordered.unwrap();
+    assert_eq!(format!("{units} {} {} {other}", ordered.units, ordered.remainders), "17.6 2 0.5 0");
 }
 
 // Without its remainder, the ledger would leave Odoo's quantity by one unit with every other move.
@@ -137,7 +136,7 @@ fn long_lists_are_bounded_and_keep_their_units() {
         ]
     };
     let found = free(&[(90.0, 60.0)], &(1..=60).flat_map(both).collect::<Vec<_>>(), true);
-    assert_eq!((found.reservations.len(), found.other), (OPEN_MOVES_MAX, 10));
+    assert_eq!((found.reservations.len(), found.other), (OPEN_MOVES_MAX, 10.into()));
     assert_eq!(
         (found.incoming.len(), found.incoming[OPEN_MOVES_MAX].units),
         (OPEN_MOVES_MAX + 1, 10)

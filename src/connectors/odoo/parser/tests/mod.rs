@@ -300,8 +300,10 @@ fn quants_of_one_place_are_added_up() {
     // Stock that is gone has no quant. A service has no stock, and half a shirt is none.
     let Understood::Facts(facts) = page.records.pop().unwrap().understood else { panic!("none") };
     let [Fact::Erp(ErpFact::OnHand { rows, .. })] = &facts[..] else { panic!("{facts:?}") };
-    let rows: Vec<_> =
-        rows.iter().map(|row| (row.listing.as_str(), row.location.as_str(), row.units)).collect();
+    let rows: Vec<_> = rows
+        .iter()
+        .map(|row| (row.listing.as_str(), row.location.as_str(), row.units.floor()))
+        .collect();
     let archived = [("36", "berlin", 0), ("36", "main", 0)];
     assert_eq!(
         rows,
