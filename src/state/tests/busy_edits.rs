@@ -258,7 +258,7 @@ fn an_edit_among_sales_is_exact_or_asks_for_a_count() {
         ("shopify", 50, 5, [0, 53, 53, 70]),
         ("woocommerce", 10, 0, [0, 0, 0, 5]),
         ("woocommerce", 10, 1, [0, 7, 7, 10]),
-        ("woocommerce", 50, 5, [0, 53, 53, 70]),
+        ("woocommerce", 50, 5, [0, 54, 54, 50]),
         ("amazon", 10, 1, [1, 8, 26, 20]),
         ("amazon", 50, 5, [15, 66, 157, 85]),
     ] {

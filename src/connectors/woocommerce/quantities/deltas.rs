@@ -23,6 +23,7 @@ impl ProvenDeltas {
         // An order in the other direction looks the same as a difference that was added in part, or not at all.
         let falls_short =
             (row.from.min(row.quantity)..=row.from.max(row.quantity)).contains(&shown);
-        !falls_short || self.0.remove(&id) && (shown - row.quantity).abs() <= UNKNOWN_UNITS_MAX
+        let reads_deltas = shown != row.from || self.0.remove(&id);
+        !falls_short || reads_deltas && (shown - row.quantity).abs() <= UNKNOWN_UNITS_MAX
     }
 }

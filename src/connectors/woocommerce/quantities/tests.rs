@@ -289,6 +289,7 @@ async fn a_relative_row_keeps_what_happened_since_the_reading() {
     for (quantities, results, last, sent) in [
         (&[19][..], &[17][..], followed(18, 17), &[(delta, -1)][..]),
         (&[19], &[43], followed(44, 43), &[(delta, -1)]),
+        (&[30], &[29], followed(19, 29), &[(delta, 10)]),
         (&[0], &[0], RowOutcome::Confirmed, &[(whole, 0)]),
         (&[21], &[20, 21], RowOutcome::Confirmed, &[(delta, 1), (whole, 21)]),
         (&[19, 21], &[19, 20], followed(19, 20), &[(delta, -1), (delta, 1)]),
