@@ -84,7 +84,7 @@ pub struct ComputationStep {
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct KitPart {
     pub sku: String,
-    /// Units of it in one unit.
+    /// Units of it in one unit, rounded up.
     pub each: i64,
     #[serde(flatten)]
     pub quantities: UnitsByKind,
@@ -114,7 +114,7 @@ pub struct Exposed {
     pub channel: String,
     /// The channel's own id of it.
     pub listing: String,
-    /// Units of the stock in one unit of the listing.
+    /// Units of the stock in one unit of the listing, rounded up.
     pub each: i64,
     /// Units of the listing that may still be sold; null while that is unknown.
     pub exposure: Option<i64>,

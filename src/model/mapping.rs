@@ -103,7 +103,7 @@ pub struct Component {
     pub sku: String,
     /// The units in one kit, rounded up.
     pub quantity: i64,
-    /// The exact quantity, if an ERP's bill of materials has a part of a unit.
+    /// The exact quantity, if an ERP's bill of materials has a part of a unit. It stays while `quantity` is the same.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(read_only)]
     pub exact_quantity: Option<f64>,

@@ -150,10 +150,11 @@ fn compare(data: &Data, open: &[u64], history: &History) -> Result<Findings, His
                     .insert(subject, finding(Defect::FreeDiffers, free, free + erp.unexplained()));
             }
             let (place, committed) = ((sku.clone(), location), level.committed);
-            let ordered = ordered.get(&place).map_or(0, |of| of.floor());
-            if committed < ordered
-                || committed > ordered
-                    && !is_sold_directly(data, history, &place, committed, ordered)?
+            let ordered = ordered.get(&place).copied().unwrap_or_default();
+            // A sale of a part of a unit may have no movement.
+            let (surplus, ordered) = ((level.exact_committed() - ordered).floor(), ordered.floor());
+            if surplus < 0
+                || surplus > 0 && !is_sold_directly(data, history, &place, committed, ordered)?
             {
                 let subject = FindingSubject::Committed(place.0, place.1);
                 findings.insert(subject, finding(Defect::CommittedDiffers, committed, ordered));

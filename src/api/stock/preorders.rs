@@ -8,7 +8,7 @@ use std::ops::Bound;
 
 use axum::extract::State;
 use state::order::OrderSet;
-use state::{Data, Id};
+use state::{Amount, Data, Id};
 
 use crate::http::extract::{Json, Query};
 use crate::http::view::each;
@@ -47,20 +47,23 @@ fn queues(data: &Data, sku: &str, ranks: &[u64]) -> Vec<PreorderQueue> {
     let queue = owing.map(|(location, level)| {
         let [waiting, lacking] =
             [&preordered, &short].map(|all| all.get(&location).copied().unwrap_or(0));
-        let (mut rest, mut found) = ([lacking, waiting], Vec::new());
+        let (mut rest, mut found) = ([lacking, waiting].map(Amount::from), Vec::new());
+        // Both are rounded up.
+        if let Some(first) = rest.iter_mut().find(|units| **units > 0) {
+            *first -= level.exact_available().remainder();
+        }
         for ((channel, id), order) in &orders {
             let here = order.lines.iter().filter_map(|(id, line)| {
                 Some(
-                    (each(line, sku)
-                        * *line.committed_at(order.places.get(id)).get(location.as_str())?)
-                    .ceil(),
+                    each(line, sku)
+                        * *line.committed_at(order.places.get(id)).get(location.as_str())?,
                 )
             });
-            let mut units: i64 = here.sum();
+            let mut units: Amount = here.sum();
             let [lacking, waiting] = rest.each_mut().map(|rest| {
                 let taken = units.min(*rest);
                 (units, *rest) = (units - taken, *rest - taken);
-                taken
+                taken.ceil()
             });
             if waiting + lacking > 0 {
                 let (channel, number, placed) =

@@ -179,10 +179,13 @@ pub(crate) async fn put(
         specs.collect()
     });
     let components = wanted.components.map(|parts| {
-        let parts = parts
-            .into_iter()
-            .map(|Component { sku, quantity, .. }| (admin.sku(&sku), quantity.into()));
-        parts.collect()
+        let known = admin.read().state().data().kits.components(&sku).cloned().unwrap_or_default();
+        let exact = |Component { sku, quantity, .. }| {
+            let sku = admin.sku(&sku);
+            let same = known.iter().find(|(part, each)| *part == sku && each.ceil() == quantity);
+            same.cloned().unwrap_or((sku, quantity.into()))
+        };
+        parts.into_iter().map(exact).collect()
     });
     let description =
         Description { name: wanted.name, barcode: wanted.barcode, picture: wanted.picture };

@@ -74,6 +74,11 @@ impl Version {
         if self < Self(18, 0) { "type" } else { "is_storable" }
     }
 
+    /// Returns true if a `uom.uom` tells its `rounding`. Odoo Online drops that field in the course of 19.
+    pub(super) fn has_unit_rounding(self) -> bool {
+        self <= Self(19, 0)
+    }
+
     /// The field of a `uom.uom` with its size. Until Odoo 18 `factor` is the inverse.
     pub(super) fn unit_size(self) -> &'static str {
         if self < Self(18, 1) { "factor_inv" } else { "factor" }

@@ -118,6 +118,7 @@ impl State {
             occurred: row.at,
             ..Booking::new(work, MovementKind::Adjustment, sku, *difference, location, id)
         };
+        let booking = self.without_remainder(&booking);
         if let Err(refusal) = self.book_difference(work, &booking) {
             return MovementOutcome::Rejected(refusal.reason().into());
         }
@@ -130,7 +131,7 @@ impl State {
         }
         if !is_repeat {
             let (sku, location) = (sku.clone(), location.clone());
-            done.push(UndoRow::Count { sku, location, difference: *difference, at, former });
+            done.push(UndoRow::Count { sku, location, difference: booking.amount(), at, former });
         }
         self.count_in(work, sku, location);
         let count = LevelCount {

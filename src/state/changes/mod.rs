@@ -447,6 +447,13 @@ impl State {
             }
             ChangeRows::Movements(requests) => {
                 let book = |request: &MovementRequest| {
+                    // An undo follows the movements, which have whole units.
+                    if self.data.kits.recipe(&request.sku).iter().any(|(_, each)| !each.is_whole())
+                    {
+                        return MovementOutcome::Rejected(
+                            "the kit takes a part of a unit, which an undo could not restore: record it as a single movement".into(),
+                        );
+                    }
                     let before = work.effects.movements.len();
                     let outcome = self.movement(work, request);
                     done.extend(self.rows_of_movements(work, before, Some(request.key)));

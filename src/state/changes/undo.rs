@@ -21,7 +21,7 @@ use crate::machine::{State, Work};
 use crate::order::OrderSet;
 use crate::skus::Renames;
 use crate::stock::booking::Booking;
-use crate::{Id, Key, Millis, Packed, Reply};
+use crate::{Amount, Id, Key, Millis, Packed, Reply};
 
 /// The number of a change's first piece of rows that wait.
 pub(super) const WAITING: u32 = 1 << 31;
@@ -33,7 +33,7 @@ pub(super) enum UndoRow {
     Count {
         sku: String,
         location: String,
-        difference: i64,
+        difference: Amount,
         at: Millis,
         former: Option<LevelCount>,
     },
@@ -60,7 +60,8 @@ pub(super) enum UndoRow {
 pub(super) struct Moved {
     kind: MovementKind,
     sku: String,
-    quantity: i64,
+    /// Only an adjustment can have a part of a unit.
+    quantity: Amount,
     location: String,
     to_location: Option<String>,
     reference: Option<String>,
@@ -125,11 +126,16 @@ impl UndoRow {
     }
 
     /// An adjustment that a count has, although it was never booked.
-    pub(super) fn adjusted(sku: &str, location: &str, quantity: i64, at: Millis) -> Self {
+    pub(super) fn adjusted(
+        sku: &str,
+        location: &str,
+        quantity: impl Into<Amount>,
+        at: Millis,
+    ) -> Self {
         Self::Moved(Moved {
             kind: MovementKind::Adjustment,
             sku: sku.into(),
-            quantity,
+            quantity: quantity.into(),
             location: location.into(),
             to_location: None,
             reference: None,
@@ -145,7 +151,7 @@ impl UndoRow {
         Self::Moved(Moved {
             kind: movement.kind,
             sku: movement.sku.clone(),
-            quantity: movement.quantity,
+            quantity: movement.quantity.into(),
             location: movement.location.clone(),
             to_location: movement.to_location.clone(),
             reference: movement.reference.clone(),
@@ -165,7 +171,7 @@ impl Changes {
         change: u64,
         sku: &SkuAt,
         location: &str,
-        units: i64,
+        units: Amount,
         occurrence: &Occurrence,
     ) {
         let row = UndoRow::adjusted(&sku.name, location, -units, occurrence.at);
@@ -359,7 +365,7 @@ impl State {
                     reference: Some(alloc::format!("change {change}")),
                     reason: Some(COUNT_UNDONE),
                     occurred: Some(at),
-                    ..Booking::new(work, kind, &sku, -difference, &location, &cause)
+                    ..Booking::new(work, kind, &sku, 0, &location, &cause).of_amount(-difference)
                 };
                 let booked = self.undo_count(work, named, &booking, former);
                 booked.map_err(|refusal| {
@@ -410,7 +416,7 @@ impl State {
     ) -> Result<(), String> {
         use MovementKind::{Adjustment, Cancellation, Incoming, Sale};
         let Moved { kind, sku, quantity, location, .. } = moved;
-        let (units, here) = (*quantity, location.as_str());
+        let (units, here) = (quantity.floor(), location.as_str());
         let there = moved.to_location.as_deref().unwrap_or(here);
         let on_the_way = |at| self.data.incoming(sku, at, moved.reference.as_deref().unwrap_or(""));
         let left = match kind {
@@ -433,12 +439,16 @@ impl State {
             (alloc::format!("undo:{change}"), alloc::format!("undo of change {change}"));
         let unplaced = || Occurrence::new(&named.name, named.index, moved.at);
         let (occurrence, mut count) = (moved.occurrence.clone().unwrap_or_else(unplaced), None);
-        for (kind, units, location) in opposites.iter().filter(|(_, units, _)| *units != 0) {
+        for (kind, units, location) in opposites {
+            let amount = -quantity.remainder() + *units;
+            if amount == 0 {
+                continue;
+            }
             let booking = Booking {
                 reference: moved.reference.clone(),
                 reason: Some(&reason),
                 occurred: Some(moved.at),
-                ..Booking::new(work, *kind, sku, *units, location, &cause)
+                ..Booking::new(work, *kind, sku, 0, location, &cause).of_amount(amount)
             };
             let booked = if *kind == Adjustment && self.uses(Feature::Counts) {
                 self.correct(work, &booking, &occurrence).map(|later| count = later)

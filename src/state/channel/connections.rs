@@ -21,7 +21,7 @@ use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
 use crate::stock::Stock;
 use crate::sync::checkout::CheckoutProtection;
-use crate::{Id, Key, Millis, Reply};
+use crate::{Amount, Id, Key, Millis, Reply};
 
 /// The connections, and what belongs to them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,7 +80,7 @@ pub struct Connection {
     pub opening_change: Option<u64>,
     /// The units of its orders from before the connection, by SKU and location, until the opening count is chosen.
     #[serde(with = "formats::since_4")]
-    pub backlog: BTreeMap<(Id, Id), i64>,
+    pub backlog: BTreeMap<(Id, Id), Amount>,
     /// The read-only locations whose units the opening count left out, because the shop sold from them then.
     #[serde(with = "formats::since_4")]
     pub opening_mirrors: Vec<String>,

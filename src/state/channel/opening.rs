@@ -9,7 +9,7 @@ use crate::machine::{State, Work};
 use crate::order::Order;
 use crate::stock::booking::Booking;
 use crate::sync::first_counts::CountNote;
-use crate::{Data, Millis};
+use crate::{Amount, Data, Millis};
 
 impl Connections {
     /// Returns true if a channel gives the [first counts](crate::sync::first_counts) of new products.
@@ -46,10 +46,10 @@ impl Data {
 
     /// The committed units of a level that stay on sale until an opening count is chosen.
     #[must_use]
-    pub fn backlog(&self, sku: &str, location: &str) -> i64 {
+    pub fn backlog(&self, sku: &str, location: &str) -> Amount {
         let all = self.connections.known.iter();
         let all = all.filter(|(name, of)| !of.backlog.is_empty() && self.is_on_trial(name));
-        all.filter_map(|(_, of)| of.backlog.get(&(sku.into(), location.into()))).sum()
+        all.filter_map(|(_, of)| of.backlog.get(&(sku.into(), location.into()))).copied().sum()
     }
 
     /// The least [`Order::since`] of an order that is first seen with this version. While a shop is being connected, no
@@ -89,9 +89,9 @@ impl State {
             _ => return,
         };
         let Some(known) = self.data.connections.known.get_mut(channel) else { return };
-        for (sku, units) in booking.moves() {
+        for (sku, units) in booking.amounts() {
             let level = (sku.into(), booking.location.into());
-            let units = known.backlog.remove(&level).unwrap_or(0) + sign * units;
+            let units = known.backlog.remove(&level).unwrap_or_default() + units * sign;
             let has_stock = self.data.stock.get(sku).is_some_and(|stock| !stock.is_blank());
             if units > 0 && has_stock && known.backlog.len() < BACKLOG_LEVELS_MAX {
                 known.backlog.insert(level, units);

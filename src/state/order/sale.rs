@@ -119,12 +119,12 @@ impl SaleLine<'_> {
     }
 }
 
-/// The number of kits for which an ERP reports an amount of a component. It may have rounded a part of a unit down.
+/// The number of kits for which an ERP reports an amount of a component. It may have rounded a part of a unit down, by half a step.
 fn kits_in(amount: Amount, each: Amount) -> i64 {
-    if each.is_whole() || amount == 0 {
+    if each.is_whole() {
         amount.div_floor(each)
     } else {
-        (amount + Amount::ERP_STEP).div_ceil(each) - 1
+        (amount * 2 + each.min(Amount::ERP_STEP)).div_floor(each * 2)
     }
 }
 

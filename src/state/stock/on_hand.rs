@@ -7,7 +7,6 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use crate::Millis;
 use crate::changes::{WAS_COUNTED, later_than};
 use crate::ledger::{
     BookingRefusal, KeptCount, Level, LevelCount, Movement, MovementKind, Occurrence, SkuAt,
@@ -18,6 +17,7 @@ use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
 use crate::stock::booking::Booking;
+use crate::{Amount, Millis};
 
 impl Movement {
     /// The occurrence of a movement in this log entry. A correction has that of the movement that it corrects.
@@ -105,14 +105,19 @@ impl State {
         work: &mut Work,
         booking: &Booking<'_>,
     ) -> Result<(), BookingRefusal> {
-        // A person counts whole units. The part of a unit stays only if the count confirms some stock.
-        let level = self.data.level(booking.sku, booking.location).filter(|_| !booking.is_reported);
-        let level = level.filter(|level| booking.quantity != 0 || level.on_hand == 0);
-        let amount = booking.amount() - level.unwrap_or_default().remainders().on_hand;
-        if amount == 0 {
+        if booking.amount() == 0 {
             return Ok(());
         }
-        self.write_lines(work, &booking.of_amount(amount)).map(|()| self.hear(booking))
+        self.write_lines(work, booking).map(|()| self.hear(booking))
+    }
+
+    /// The adjustment to a count of whole units. The part of a unit on hand stays only if the count confirms some stock.
+    pub(crate) fn without_remainder<'a>(&self, count: &Booking<'a>) -> Booking<'a> {
+        let level = self
+            .data
+            .level(count.sku, count.location)
+            .filter(|of| count.quantity != 0 || of.on_hand == 0);
+        count.of_amount(count.amount() - level.unwrap_or_default().remainders().on_hand)
     }
 
     /// Makes a count the newest of its level.
@@ -136,7 +141,7 @@ impl State {
     fn absorb(
         &mut self,
         work: &mut Work,
-        (sku, units): (&str, i64),
+        (sku, units): (&str, Amount),
         location: &str,
         occurrence: &Occurrence,
     ) -> Option<u64> {
@@ -163,10 +168,7 @@ impl State {
         let (index, at) = (work.stamp.index, later_than(booking.occurred, work.stamp.now));
         for (sku, amount) in booking.amounts().filter(|_| booking.occurred.is_some()) {
             let occurrence = Occurrence { at, index, sku: self.data.side_of(sku, booking, index) };
-            if self
-                .absorb(work, (sku, (amount * sign).floor()), booking.location, &occurrence)
-                .is_none()
-            {
+            if self.absorb(work, (sku, amount * sign), booking.location, &occurrence).is_none() {
                 continue;
             }
             let (kind, amount) = (MovementKind::Adjustment, amount * -sign);
@@ -192,10 +194,12 @@ impl State {
         booking: &Booking<'_>,
         corrected: &Occurrence,
     ) -> Result<Option<u64>, BookingRefusal> {
-        let count = self.absorb(work, (booking.sku, booking.quantity), booking.location, corrected);
+        let count = self.absorb(work, (booking.sku, booking.amount()), booking.location, corrected);
         if count.is_none() {
+            let first = work.effects.movements.len();
             self.write_lines(work, booking)?;
-            if let Some(line) = work.effects.movements.last_mut() {
+            let mut lines = work.effects.movements.iter_mut().skip(first);
+            if let Some(line) = lines.rfind(|line| line.kind == booking.kind) {
                 line.corrects = Some(Box::new(corrected.clone()));
             }
             self.hear(booking);

@@ -77,7 +77,7 @@ impl Data {
     pub fn shortfalls(&self, sku: &str, stock: &Stock) -> BTreeMap<Id, i64> {
         let owing = stock.owing();
         let short = owing.map(|(at, level)| {
-            let cover = self.cover(sku, Some(&level)) + self.backlog(sku, &at);
+            let cover = self.cover(sku, Some(&level)) + self.backlog(sku, &at).ceil();
             (at, -level.available() - cover)
         });
         short.filter(|(_, units)| *units > 0).collect()

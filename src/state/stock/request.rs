@@ -200,7 +200,7 @@ impl State {
         let booked = if request.count.is_some() {
             self.add_count(sku, location, LevelCount::single(work.stamp));
             self.end_withholding(work, sku, location, work.stamp.now);
-            self.book_difference(work, &booking)
+            self.book_difference(work, &self.without_remainder(&booking))
         } else {
             self.book_and_hear(work, &booking)
         };

@@ -7,6 +7,7 @@ use crate::common::{
     erp::{deliveries, one_sided},
 };
 use crate::free_stock::Warehouse;
+use crate::scripts::played;
 
 impl Warehouse {
     /// A ledger with 20 units, of which a bag takes 0.25 and a sack 2.5.
@@ -88,6 +89,31 @@ fn an_empty_shelf_has_no_part_of_a_unit() {
     erp.tell("shop", "order 1 NOW L1=BAG*77+shipped:77").offers([0, 3, 0]);
     erp.0.apply(counted("MUG", 0));
     erp.offers([0; 3]);
+}
+
+// Each late bag counted as a whole unit, and the part that the count had dropped stayed away.
+#[test]
+fn the_undo_of_a_count_restores_the_parts() {
+    let setup =
+        ["channel shop main silent", "receipt MUG 20", "kit BAG MUG*0.25", "kit SACK MUG*2.5"];
+    let mut shop = Warehouse(played(setup.into_iter().map(Into::into)));
+    shop.tell("shop", "order 1 NOW L1=BAG*1+shipped:1")
+        .play("wait 1h")
+        .play("file count MUG 10 30m");
+    shop.tell("shop", "order 2 v10m L1=BAG*1+shipped:1").offers([10, 40, 4]);
+    shop.play("undo")
+        .play("wait 1s")
+        .offers([19, 78, 7])
+        .play("file sale BAG 1")
+        .offers([19, 78, 7]);
+}
+
+// Each earlier order put a whole unit back on sale.
+#[test]
+fn earlier_orders_of_a_connecting_shop_change_no_offer() {
+    let mut erp = Warehouse::with_kits();
+    erp.play("connect new").tell("new", "placed 1 v-1h v-1h L1=BAG*1").offers([19, 79, 7]);
+    assert_eq!(erp.0.state.data().saleable("BAG", "shop", &["main".into()]), 80);
 }
 
 // Together, the shares must not exceed the stock, and must leave less than a bag.

@@ -40,7 +40,7 @@ pub(crate) fn shop_levels<'a>(
             let ledger = if is_erp {
                 data.level(sku, &location).map_or(0, |level| level.on_hand)
             } else {
-                let backlog: i64 = sources.iter().map(|at| data.backlog(sku, at)).sum();
+                let backlog: i64 = sources.iter().map(|at| data.backlog(sku, at).ceil()).sum();
                 let available = data.available_in(sku, &sources);
                 // Shops that were kept equal by hand have deducted each other's open orders already.
                 let available = if available + backlog == shop { shop } else { available };
@@ -66,7 +66,7 @@ pub(crate) fn shop_levels<'a>(
 pub(crate) fn lacks_open_orders(data: &Data, level: &ShopLevel) -> bool {
     let own = std::slice::from_ref(&level.location);
     let sources = if level.sells_from.is_empty() { own } else { &level.sells_from };
-    let backlog: i64 = sources.iter().map(|at| data.backlog(&level.sku, at)).sum();
+    let backlog: i64 = sources.iter().map(|at| data.backlog(&level.sku, at).ceil()).sum();
     backlog > 0 && data.available_in(&level.sku, sources) + backlog == level.shop
 }
 

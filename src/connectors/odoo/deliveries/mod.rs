@@ -308,6 +308,8 @@ impl OdooErp {
             || goods.lines.iter().flat_map(|(line, _)| [(line, line.wanted), (line, line.shipped)]);
         if amounts().all(|(_, amount)| amount.is_whole()) {
             return Ok(Amount::ONE);
+        } else if !self.odoo.session().await?.version.has_unit_rounding() {
+            return Ok(Amount::ERP_STEP);
         }
         let domain = json!([["id", "=", id(&goods.product.uom_id)]]);
         let found: Vec<Value> = self.list("uom.uom", domain, &["rounding"]).await?;

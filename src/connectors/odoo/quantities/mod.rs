@@ -171,7 +171,7 @@ impl OdooStockClient {
         stock: &QuantShelf,
         on_hand: i64,
     ) -> Result<Option<String>, PushError> {
-        match stock.counts(place, float(on_hand)) {
+        match stock.counts(place, counted(stock, on_hand)) {
             Ok(_) => {}
             Err(Hindrance::Reserved) => {
                 return Ok(Some(format!(
@@ -445,9 +445,11 @@ fn shown(places: &[OfferAddress], shelves: &Shelves) -> Vec<Shown> {
     places.iter().map(shown).collect()
 }
 
-/// Odoo stores quantities as floats.
-fn float(units: i64) -> f64 {
-    f64::from(i32::try_from(units).unwrap_or(i32::MAX))
+/// The quantity that a push of whole units sets. Odoo keeps its part of a unit, which kits may take.
+fn counted(shelf: &QuantShelf, units: i64) -> f64 {
+    let part = channels::json::amount(shelf.on_hand())
+        .and_then(|all| channels::json::number(all.positive().remainder()).as_f64());
+    f64::from(i32::try_from(units).unwrap_or(i32::MAX)) + part.unwrap_or(0.0)
 }
 
 /// The counts for each row whose place should show another quantity.
@@ -455,7 +457,7 @@ fn wanted(rows: &[&QuantityRow], shelves: &Shelves) -> Vec<CountRow> {
     let wanted = rows.iter().enumerate().filter_map(|(row, wanted)| {
         let at = at(&wanted.place).ok()?;
         let shelf = shelves.get(&at).cloned().unwrap_or_default();
-        let counts = shelf.counts(at, float(wanted.quantity)).ok()?;
+        let counts = shelf.counts(at, counted(&shelf, wanted.quantity)).ok()?;
         (!counts.is_empty()).then(|| CountRow { row, at, counts, ids: Vec::new() })
     });
     wanted.collect()
