@@ -13,6 +13,7 @@
 //! | `attention` | everything that waits for a person, and when to send a notification |
 //! | `audits` | checks of the channels and of the ledger |
 //! | `queue` | topics, messages, dead letters and schedules |
+//! | `people` | people, their invitations, passwords and sessions |
 //! | `cluster` | members, backups, probes and metrics |
 //! | `openapi` | the `OpenAPI` document, its examples, and the reference page |
 //! | `http` | shared: tokens, routes, parsing, proposals, views and errors |
@@ -28,6 +29,7 @@ mod http;
 pub mod imports;
 mod openapi;
 mod orders;
+pub mod people;
 mod queue;
 mod stock;
 
@@ -141,12 +143,14 @@ pub struct Turns {
     imports: Arc<Semaphore>,
     /// Requests that create the cluster.
     founding: Arc<Mutex<()>>,
+    /// Passwords that are tried.
+    passwords: Arc<people::passwords::Passwords>,
 }
 
 impl Default for Turns {
     fn default() -> Self {
         let [looks, imports] = [LOOKS_MAX, IMPORTS_MAX].map(|most| Arc::new(Semaphore::new(most)));
-        Self { looks, imports, founding: Arc::default() }
+        Self { looks, imports, founding: Arc::default(), passwords: Arc::default() }
     }
 }
 
@@ -252,16 +256,22 @@ const ROUTES: &[&[http::route::Route]] = &[
     imports::ROUTES,
     openapi::ROUTES,
     orders::ROUTES,
+    people::ROUTES,
     queue::ROUTES,
     stock::ROUTES,
 ];
 
 /// The operations, by the scope that they need.
-fn routes() -> [(OpenApiRouter<AdminApi>, Option<Scope>); 4] {
-    [Some(Scope::Read), Some(Scope::Write), Some(Scope::Admin), None].map(|scope| {
-        let routes = ROUTES.iter().copied().flatten().filter(|route| route.scope == scope);
-        (routes.fold(OpenApiRouter::new(), |group, route| group.routes(route.described())), scope)
-    })
+fn routes() -> [(OpenApiRouter<AdminApi>, Option<Scope>); 5] {
+    [Some(Scope::Read), Some(Scope::Stock), Some(Scope::Write), Some(Scope::Admin), None].map(
+        |scope| {
+            let routes = ROUTES.iter().copied().flatten().filter(|route| route.scope == scope);
+            (
+                routes.fold(OpenApiRouter::new(), |group, route| group.routes(route.described())),
+                scope,
+            )
+        },
+    )
 }
 
 fn router(admin: &AdminApi) -> (Router<AdminApi>, utoipa::openapi::OpenApi) {

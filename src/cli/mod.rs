@@ -7,7 +7,7 @@
 //! | `channel` | `channel`, `policy`, `drift`, `plan` |
 //! | `import` | commands that send files; `change`, `feed` |
 //! | `cluster` | `cluster`, `setup`, `join`, `cert`, `check`, `doctor` |
-//! | `order`, `queue`, `attention`, `audit`, `sim_marketplace` | the command of the same name |
+//! | `order`, `queue`, `attention`, `audit`, `user`, `sim_marketplace` | the command of the same name |
 //! | `manual` | `completions`, `man` |
 //! | `ask`, `output`, `logging` | shared: requests to a node, tables and JSON, the log |
 //!
@@ -27,6 +27,7 @@ mod queue;
 mod serve;
 mod sim_marketplace;
 mod stock;
+mod user;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -121,6 +122,9 @@ enum CliCommand {
     /// Compares each channel's own listings and orders with the ledger, and repairs what is safe. Exits with 1 on findings.
     #[command(after_help = "Example:\n  stockraft audit ebay")]
     Audit(audit::AuditArgs),
+    /// Invites and removes the people who sign in to the console, and recovers a lost login.
+    #[command(after_help = "Example:\n  stockraft user invite Anna --role owner")]
+    User(user::UserArgs),
     /// Reads and changes the ledger.
     #[command(after_help = "Example:\n  stockraft stock receive MUG-01 100 --reference PO-7")]
     Stock {
@@ -287,6 +291,7 @@ async fn run(command: CliCommand) -> Result<(), CommandError> {
         CliCommand::Man { dir } => manual::pages(&dir),
         CliCommand::Cluster { command } => Box::pin(cluster::run(command)).await,
         CliCommand::Attention(args) => attention::run(args).await,
+        CliCommand::User(args) => user::run(args).await,
         CliCommand::Audit(args) => audit::run(args).await,
         CliCommand::Stock { command } => stock::run(command).await,
         CliCommand::Sku { command } => Box::pin(stock::sku::run(command)).await,

@@ -265,6 +265,8 @@ pub struct AdminToken {
 pub enum Scope {
     /// Read everything.
     Read,
+    /// Count, receive, transfer and take returns. `Write` includes it.
+    Stock,
     /// Change stock and mappings.
     Write,
     /// Change the cluster.

@@ -8,7 +8,7 @@
 //! | `views`, `templates/` | one file or folder for each page, and the table of addresses |
 //! | `visit` | one request as a view sees it: its input, and the API |
 //! | `reply` | the answers of a view, and the frame around a page |
-//! | `access`, `sessions` | signing in, the check against other sites, and actions that count once |
+//! | `login`, `access`, `sessions` | signing in, the check against other sites, and actions that count once |
 //! | `filters` | numbers, times, names and addresses in templates |
 //! | `assets`, `static/` | the style and the script. `console.js` lists the attributes that templates can use |
 #![forbid(unsafe_code)]
@@ -16,6 +16,7 @@
 mod access;
 mod assets;
 mod filters;
+mod login;
 mod reply;
 mod sessions;
 mod views;

@@ -9,10 +9,11 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 use crate::assets::VERSION;
 use crate::filters::{self, sentence};
 use crate::visit::{Visit, header};
+use model::access::TokenDetails;
 use model::problem::{InputError, ProblemParameters, RequestOption};
 
 /// The links of the frame: the first part of the path, and the label.
-const SECTIONS: [(&str, &str); 11] = [
+const SECTIONS: [(&str, &str); 12] = [
     ("stock", "Stock"),
     ("attention", "Needs you"),
     ("orders", "Orders"),
@@ -23,6 +24,7 @@ const SECTIONS: [(&str, &str); 11] = [
     ("channels", "Shops"),
     ("audit", "Audit"),
     ("rules", "Rules"),
+    ("people", "People"),
     ("system", "System"),
 ];
 
@@ -128,9 +130,7 @@ impl Refusal {
             line.map_or_else(|| sentence(reason), |line| format!("Line {line}: {reason}"))
         };
         let text = match status {
-            StatusCode::FORBIDDEN => {
-                format!("Your token may not do this: {detail}. Sign in with one that has it.")
-            }
+            StatusCode::FORBIDDEN => "Your role or token does not allow this. Ask an owner.".into(),
             StatusCode::SERVICE_UNAVAILABLE => format!(
                 "This server cannot reach enough of the others, so it cannot confirm anything now. Your input is kept: \
                  try again in a moment, and it counts once.\n({detail})"
@@ -167,8 +167,8 @@ struct Message<'a> {
 #[template(path = "frame.html")]
 struct Frame<'a> {
     title: &'a str,
-    /// The name of the token; `None` on the page that signs in.
-    person: Option<&'a str>,
+    /// `None` on the pages that sign in.
+    person: Option<&'a TokenDetails>,
     section: &'a str,
     content: &'a str,
     message: Option<Message<'a>>,
@@ -190,9 +190,19 @@ fn html(status: StatusCode, template: &impl Template) -> Response {
 
 /// The answer to any request without a session. The address stays, so the page follows after signing in.
 pub(crate) fn sign_in_page() -> Response {
-    let (title, version) = ("Sign in", *VERSION);
-    let frame = Frame { title, person: None, section: "", content: "", message: None, version };
-    html(StatusCode::UNAUTHORIZED, &frame)
+    door(StatusCode::UNAUTHORIZED, "Sign in", "")
+}
+
+/// The page on which an invited person sets their password.
+pub(crate) fn join_page() -> Response {
+    door(StatusCode::OK, "Set your password", "join")
+}
+
+fn door(status: StatusCode, title: &str, section: &str) -> Response {
+    html(
+        status,
+        &Frame { title, person: None, section, content: "", message: None, version: *VERSION },
+    )
 }
 
 fn framed(visit: &Visit, status: StatusCode, title: &str, content: &str) -> Response {
@@ -205,7 +215,7 @@ fn framed(visit: &Visit, status: StatusCode, title: &str, content: &str) -> Resp
         is_refusal: false,
     });
     let section = visit.parts.uri.path().split('/').nth(2).unwrap_or_default();
-    let person = Some(visit.token.name.as_str());
+    let person = Some(&visit.token);
     html(status, &Frame { title, person, section, content, message, version: *VERSION })
 }
 

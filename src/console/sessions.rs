@@ -1,4 +1,4 @@
-//! The sessions of one node. They are in memory: no cookie holds a token, and one that was signed out is of no use.
+//! What one node remembers of the browsers that have signed in. That of a person is made again when it is missing.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -40,7 +40,13 @@ fn key(cookie: &str) -> [u8; 32] {
 
 impl Sessions {
     /// Begins the session of a cookie, which must be random.
-    pub(crate) fn begin(&self, cookie: &str, token: String, zone: String, now_ms: u64) {
+    pub(crate) fn begin(
+        &self,
+        cookie: &str,
+        token: String,
+        zone: String,
+        now_ms: u64,
+    ) -> Arc<Session> {
         let mut all = self.0.lock();
         all.retain(|_, session| session.ends_ms > now_ms);
         let own = || all.iter().filter(|(_, session)| session.token == token);
@@ -49,7 +55,9 @@ impl Sessions {
             all.remove(&oldest);
         }
         let (ends_ms, message, actions) = (now_ms + SESSION_MS, Mutex::default(), Mutex::default());
-        all.insert(key(cookie), Arc::new(Session { token, zone, ends_ms, message, actions }));
+        let session = Arc::new(Session { token, zone, ends_ms, message, actions });
+        all.insert(key(cookie), Arc::clone(&session));
+        session
     }
 
     pub(crate) fn find(&self, cookie: &str, now_ms: u64) -> Option<Arc<Session>> {

@@ -209,10 +209,10 @@ impl Visit {
     pub(crate) async fn read_file(&self) -> Result<Option<ChosenFile<'_>>, Refusal> {
         let body = self.file.lock().take();
         let Some((name, body)) = self.file_name().zip(body) else { return Ok(None) };
-        if !self.may_write() {
+        if !self.may_move_stock() {
             return Err(Refusal::of_api(
                 StatusCode::FORBIDDEN,
-                "this needs the scope write",
+                "this needs the scope write or stock",
                 &ProblemParameters::default(),
             ));
         }
@@ -240,11 +240,15 @@ impl Visit {
 
     /// Returns true if the token may write. The API checks that; a page only hides the buttons that would be refused.
     pub(crate) fn may_write(&self) -> bool {
-        self.token.scopes.contains(&TokenScope::Write.into())
+        self.token.allows(TokenScope::Write)
+    }
+
+    pub(crate) fn may_move_stock(&self) -> bool {
+        self.token.allows(TokenScope::Stock)
     }
 
     pub(crate) fn is_admin(&self) -> bool {
-        self.token.scopes.contains(&TokenScope::Admin.into())
+        self.token.allows(TokenScope::Admin)
     }
 
     /// The address of a picture, if the operator allows its site.

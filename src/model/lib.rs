@@ -8,7 +8,7 @@
 //! | `conditions`, `attention` | the codes of everything that can be wrong; the list of it |
 //! | `audits` | checks of the channels against the ledger |
 //! | `queue` | topics, messages and dead letters |
-//! | `cluster`, `joining`, `rotation`, `access` | members, their health and their check; invitations; new keys; tokens |
+//! | `cluster`, `joining`, `rotation`, `access` | members, their health and their check; invitations; new keys; tokens and people |
 //! | `page`, `problem`, `open_enum` | shared: lists; errors; kinds and statuses |
 //!
 //! The names of the types and their doc comments are part of the `OpenAPI` document.

@@ -47,7 +47,7 @@ pub struct MovementDetails {
 /// The token or channel that booked a movement. It has exactly one of the fields.
 #[derive(Default, Deserialize, Serialize, ToSchema)]
 pub struct BookedBy {
-    /// The name of the token of the request.
+    /// The name of the token or the person that sent the request.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub token: Option<String>,
     /// The channel whose webhook or poll reported it.

@@ -42,14 +42,16 @@ impl FirstStart {
         !is_used || data_dir.join(FILE).exists()
     }
 
+    /// The step that is noted in a data directory.
+    pub(crate) fn noted(data_dir: &Path) -> Option<Self> {
+        let noted = std::fs::read_to_string(data_dir.join(FILE)).ok()?;
+        [Self::Found, Self::Vote].into_iter().find(|step| step.word() == noted)
+    }
+
     /// Takes the step that is noted in a data directory, if there is one.
     pub(crate) async fn take(data_dir: PathBuf, raft: Raft, member: Member) {
         let file = data_dir.join(FILE);
-        let noted = std::fs::read_to_string(&file).unwrap_or_default();
-        let Some(step) = [Self::Found, Self::Vote].into_iter().find(|step| step.word() == noted)
-        else {
-            return;
-        };
+        let Some(step) = Self::noted(&data_dir) else { return };
         let mut last = String::new();
         while let Err(why) = step.try_once(&raft, &member).await {
             if why != last {
@@ -76,5 +78,15 @@ impl FirstStart {
             }
             Self::Vote => raft.promote(member.id).await.map_err(|error| error.to_string()),
         }
+    }
+}
+
+/// Prints the link that creates the owner of a new cluster.
+pub(crate) async fn invite_owner(admin: api::AdminApi) {
+    let scheme = if admin.config.admin_tls.is_some() { "https" } else { "http" };
+    let node = format!("{scheme}://{}", admin.config.member().admin);
+    match api::people::invite_first_owner(&admin).await {
+        Ok(path) => base::terminal::say(&format!("Create the owner's login: {node}{path}")),
+        Err(why) => tracing::warn!(why, "no owner was invited: use `stockraft user invite`"),
     }
 }

@@ -137,6 +137,7 @@ pub fn listen_cure(error: &std::io::Error) -> &'static str {
 impl Node {
     /// Starts a node. It answers webhooks with 503 until it is part of a cluster.
     pub async fn start(config: Config) -> Result<Self, StartError> {
+        let is_new_cluster = FirstStart::noted(&config.node.data_dir) == Some(FirstStart::Found);
         let config = Arc::new(config);
         let (dir, data_dir) = (&config.node.data_dir, DataDir::claim(&config)?);
         let clock_watch = ClockWatch::open(dir);
@@ -190,6 +191,10 @@ impl Node {
             attention: api::attention::AttentionCache::default(),
             is_stopping: Arc::default(),
         };
+        if is_new_cluster {
+            let invite = first_start::invite_owner(admin.clone().into());
+            task::spawn_in(&tasks, stop().run_until_cancelled_owned(invite));
+        }
         let is_stopping = Arc::clone(&admin.is_stopping);
         let parts = NodeParts::start(admin.into(), clock, public, api, tasks.clone(), stop()).await;
         let parts = Arc::new(parts);

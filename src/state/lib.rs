@@ -38,6 +38,7 @@
 //! | [`sync`] | pushes, the nodes that send them, and drift |
 //! | [`erp`] | the stock, orders and delivery orders of an ERP |
 //! | [`audit`] | checks of channels against the ledger, and their findings |
+//! | [`people`] | people, their roles, invitations and sessions |
 //! | [`notices`] | events and errors that a person should see |
 //!
 //! These rules rest on lower layers. Each layer imports only those below it, and the plain types of this file:
@@ -70,6 +71,7 @@ pub mod locations;
 pub mod machine;
 pub mod notices;
 pub mod order;
+pub mod people;
 pub mod queue;
 pub mod skus;
 pub mod stock;

@@ -185,6 +185,14 @@ pub const SIDE_SOURCES_MAX: usize = 100;
 pub const ARRIVAL_BATCHES_MAX: usize = 8;
 /// Lines of one reference that goods are received against.
 pub const RECEIPT_LINES_MAX: usize = 10_000;
+/// People of a cluster.
+pub const PEOPLE_MAX: usize = 200;
+/// Sessions of one person. One more ends the oldest.
+pub const PERSON_SESSIONS_MAX: usize = 20;
+/// How long the session of a person lasts.
+pub const PERSON_SESSION_MS: Millis = 14 * DAY_MS;
+/// How long the link that sets a password is valid.
+pub const PERSON_INVITATION_MS: Millis = 7 * DAY_MS;
 /// Such references, and the lines of single receipts. Beyond it the oldest is forgotten.
 pub const RECEIPTS_MAX: usize = 100_000;
 /// How long such a reference is kept after its last file.

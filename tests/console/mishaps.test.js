@@ -110,8 +110,9 @@ test("a token that may only read changes nothing, and a session ends on request"
   assert.equal(refusal, 403);
   const cookies = await guest.context().cookies();
   await guest.getByRole("button", { name: "Sign out" }).click();
+  await guest.getByText("Use an API token").click();
   await guest.getByLabel("Token").fill("wrong");
-  await guest.getByRole("button", { name: "Sign in" }).click();
+  await guest.getByRole("button", { name: "Sign in with the token" }).click();
   await sees(guest, "does not know that token");
   await inspect(guest, "sign-in");
   await guest.context().addCookies(cookies);

@@ -3,6 +3,7 @@
 pub(super) mod live;
 pub(super) mod preview;
 
+use axum::Extension;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use futures::future::BoxFuture;
@@ -17,12 +18,14 @@ use crate::http::propose::requester;
 use crate::http::route::{Route, routes};
 use crate::http::view;
 use base::clock::{now_ms, rfc3339};
+use model::access::TokenDetails;
 use model::changes::{ChangeDetails, ChangeStatus, ChangeType, DryRun, UndoDetails, Undone};
 use model::page::{ListPage, Paging};
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: list, get;
-    Write: live::live, undo;
+    Stock: undo;
+    Write: live::live;
 };
 
 /// How long a change may get no piece before it counts as broken off.
@@ -182,12 +185,16 @@ pub(super) async fn get(
         (status = 422, description = "It cannot be undone", body = Problem)))]
 pub(super) async fn undo(
     State(admin): State<AdminApi>,
+    Extension(asker): Extension<TokenDetails>,
     Path(id): Path<String>,
     Query(DryRun { dry_run }): Query<DryRun>,
     headers: HeaderMap,
 ) -> Result<Json<Undone>, Problem> {
     admin.barrier().await?;
     let (change, token) = (find(admin.read().state().data(), &id)?, token(&headers)?);
+    if !asker.may_undo(&change) {
+        return Err(Problem::forbidden("this needs the scope write".into()));
+    }
     let (id, repeated) = (change.id, change.undo.is_some());
     let undone = if repeated {
         Undone { change, dry_run, repeated, preview: None }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use axum::Extension;
 use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::StatusCode;
 use cluster::Member;
 use state::command::{ApiRequest, RequestedChange};
 use state::limits::{ANSWER_KEEP_MS, HOUR_MS, NAME_LEN_MAX, SECOND_MS};
@@ -23,10 +23,11 @@ use crate::http::view::DONE;
 use crate::{AdminApi, Problem};
 use base::clock::{now_ms, rfc3339};
 use base::http::{Caller, is_loopback};
-use config::{Invitation, Scope};
+use config::Invitation;
 use connectors::key;
 use connectors::settings::is_host;
 use model::Named as _;
+use model::access::TokenDetails;
 use model::cluster::Confirmation;
 use model::joining::{
     AuthorityFiles, GrantedToken, InvitationDetails, InvitationList, InvitationRequest,
@@ -137,13 +138,10 @@ impl AdminApi {
         (status = 409, description = "This node's config does not allow it", body = Problem)))]
 pub(crate) async fn invite(
     State(admin): State<AdminApi>,
-    headers: HeaderMap,
+    Extension(asker): Extension<TokenDetails>,
     body: RequestBody,
 ) -> Result<(StatusCode, Json<NewInvitation>), Problem> {
-    let has = |scope| {
-        access::sent_token(&admin, &headers).is_some_and(|token| token.scopes.contains(scope))
-    };
-    if ![Scope::Read, Scope::Write].iter().all(has) {
+    if !asker.allows_all() {
         return Err(Problem::forbidden(
             "this needs all three scopes, because a new node gets all tokens".into(),
         ));
@@ -181,8 +179,7 @@ pub(crate) async fn invite(
         ends: now_ms() + valid_ms,
         secret: hex::encode(secret),
     };
-    let made_by = access::sent_token(&admin, &headers).map(|token| token.name.clone());
-    let id = admin.open_invitation(&invitation, made_by.unwrap_or_default()).await?;
+    let id = admin.open_invitation(&invitation, asker.name).await?;
     Ok((
         StatusCode::CREATED,
         Json(NewInvitation {

@@ -1,9 +1,10 @@
-//! Access control: bearer tokens with scopes, compared in constant time.
+//! Access control: bearer tokens with scopes, compared in constant time. The session of a person is a token too.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use axum::Extension;
 use axum::extract::{Request, State};
 use axum::http::header::{AUTHORIZATION, CONNECTION};
 use axum::http::{HeaderMap, HeaderValue, Method, Uri};
@@ -15,9 +16,11 @@ use subtle::ConstantTimeEq;
 
 use super::extract::Json;
 use super::parameters;
+use crate::people::sessions;
 use crate::{AdminApi, Problem};
 use base::http::Caller;
 use config::{AdminToken, Scope};
+use model::Named as _;
 use model::access::{TokenDetails, TokenScope};
 
 /// Delay of the answer to a wrong token. The connection is closed afterwards. Requests with a valid token are never
@@ -58,13 +61,31 @@ pub(crate) async fn failed_login(from: Option<SocketAddr>, path: &str) {
 /// An internal header with the name of the request's token. A value from the client is overwritten.
 pub(crate) const ASKER: &str = "stockraft-token";
 
-/// The token of a request. It is compared with all known tokens, by hash, so that neither the time nor the answer says
-/// how close a guess was.
-pub(crate) fn sent_token<'a>(admin: &'a AdminApi, headers: &HeaderMap) -> Option<&'a AdminToken> {
+/// The secret that a request was sent with; empty without one.
+pub(crate) fn bearer(headers: &HeaderMap) -> &str {
     let header = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
     let sent = header.and_then(|value| value.split_once(' '));
     let sent = sent.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
-    let sent = Sha256::digest(sent.map_or("", |(_, token)| token.trim()));
+    sent.map_or("", |(_, token)| token.trim())
+}
+
+/// The token or the person that sent a request.
+async fn asker(
+    admin: &AdminApi,
+    method: &Method,
+    headers: &HeaderMap,
+) -> Result<Option<TokenDetails>, Problem> {
+    let Some(token) = sent_token(admin, headers) else {
+        return sessions::person(admin, bearer(headers), !method.is_safe()).await;
+    };
+    let scopes = scopes(token).map(Into::into).collect();
+    Ok(Some(TokenDetails { name: token.name.clone(), scopes, role: None }))
+}
+
+/// The token of a request. It is compared with all known tokens, by hash, so that neither the time nor the answer says
+/// how close a guess was.
+pub(crate) fn sent_token<'a>(admin: &'a AdminApi, headers: &HeaderMap) -> Option<&'a AdminToken> {
+    let sent = Sha256::digest(bearer(headers));
     let mut found = None;
     for token in &admin.config.admin.tokens {
         let known = Sha256::digest(token.secret.expose());
@@ -78,23 +99,21 @@ pub(crate) fn sent_token<'a>(admin: &'a AdminApi, headers: &HeaderMap) -> Option
 /// The name and the scopes of the request's token.
 #[utoipa::path(get, path = "/v1/token", operation_id = "get_token", tag = "cluster",
     responses((status = 200, body = TokenDetails)))]
-pub(crate) async fn token(
-    State(admin): State<AdminApi>,
-    headers: HeaderMap,
-) -> Result<Json<TokenDetails>, Problem> {
-    let token = sent_token(&admin, &headers).ok_or_else(Problem::unauthorised)?;
-    Ok(Json(TokenDetails {
-        name: token.name.clone(),
-        scopes: scopes(token).map(Into::into).collect(),
-    }))
+pub(crate) async fn token(Extension(asker): Extension<TokenDetails>) -> Json<TokenDetails> {
+    Json(asker)
 }
 
 pub(crate) fn scopes(token: &AdminToken) -> impl Iterator<Item = TokenScope> {
-    token.scopes.iter().map(|scope| match scope {
+    token.scopes.iter().copied().map(token_scope)
+}
+
+pub(crate) const fn token_scope(scope: Scope) -> TokenScope {
+    match scope {
         Scope::Read => TokenScope::Read,
+        Scope::Stock => TokenScope::Stock,
         Scope::Write => TokenScope::Write,
         Scope::Admin => TokenScope::Admin,
-    })
+    }
 }
 
 /// The scope and the parameters of a group of operations, against which its requests are checked.
@@ -112,7 +131,11 @@ pub(crate) async fn check(
 ) -> Response {
     let Guard { admin, scope, known } = &*guard;
     let guesses = request.headers().contains_key(AUTHORIZATION);
-    let Some(asker) = sent_token(admin, request.headers()) else {
+    let found = match asker(admin, request.method(), request.headers()).await {
+        Ok(found) => found,
+        Err(problem) => return problem.into_response(),
+    };
+    let Some(asker) = found else {
         let mut refused = Problem::unauthorised().into_response();
         if guesses {
             let from = request.extensions().get::<Caller>().map(|caller| caller.address);
@@ -122,15 +145,17 @@ pub(crate) async fn check(
         refused.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         return refused;
     };
-    admit(asker, &mut request);
+    admit(&asker.name, &mut request);
+    request.extensions_mut().insert(asker.clone());
     let mut record = AccessRecord::new(&asker.name, &request);
-    let answer = if asker.scopes.contains(scope) {
+    let answer = if asker.allows(token_scope(*scope)) {
         match parameters::misspelt(known, &request) {
             Ok(()) => next.run(request).await,
             Err(why) => Problem::bad_request(why).into_response(),
         }
     } else {
-        let lacks = format!("this needs the scope {scope:?}").to_lowercase();
+        let wider = if *scope == Scope::Stock { "write or " } else { "" };
+        let lacks = format!("this needs the scope {wider}{}", token_scope(*scope).name());
         Problem::forbidden(lacks).into_response()
     };
     if let Some(record) = &mut record {
@@ -139,10 +164,10 @@ pub(crate) async fn check(
     answer
 }
 
-/// Marks a request as one of this token.
-pub(crate) fn admit<B>(asker: &AdminToken, request: &mut Request<B>) {
+/// Marks a request as one of the token or the person with this name.
+pub(crate) fn admit<B>(name: &str, request: &mut Request<B>) {
     Caller::prove(request.extensions());
-    let name = HeaderValue::from_bytes(asker.name.as_bytes());
+    let name = HeaderValue::from_bytes(name.as_bytes());
     request.headers_mut().insert(ASKER, name.unwrap_or(HeaderValue::from_static("?")));
 }
 

@@ -93,6 +93,15 @@ impl Problem {
         Self::new(StatusCode::UNAUTHORIZED, "unauthorised", "No valid token", detail)
     }
 
+    pub(crate) fn wrong_login() -> Self {
+        let detail = "the name or the password is wrong".into();
+        Self::new(StatusCode::UNAUTHORIZED, "wrong_login", "No valid login", detail)
+    }
+
+    pub(crate) fn throttled(detail: String) -> Self {
+        Self::new(StatusCode::TOO_MANY_REQUESTS, "throttled", "Too many attempts", detail)
+    }
+
     pub(crate) fn forbidden(detail: String) -> Self {
         Self::new(StatusCode::FORBIDDEN, "forbidden", "The token lacks the scope", detail)
     }

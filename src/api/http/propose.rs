@@ -200,6 +200,7 @@ pub(crate) fn of_topic((own, sent): (Key, Key), topic: &str, verb: &str) -> (Key
 impl From<RequestRefusal> for Problem {
     fn from(refused: RequestRefusal) -> Self {
         match refused {
+            RequestRefusal::People(why) => why.into(),
             RequestRefusal::Invalid(why) => Self::unprocessable("invalid", why),
             RequestRefusal::UnknownSku(sku) => Self::unprocessable(
                 "unknown_sku",

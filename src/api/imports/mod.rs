@@ -53,7 +53,8 @@ pub use upload::{FILE_BYTES_MAX, WORKBOOK_COMMAND};
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: receipt, receipts;
-    Write: skus, kits, link, layout, stock, receive, listings;
+    Stock: layout, stock, receive;
+    Write: skus, kits, link, listings;
 };
 
 /// Imports levels or movements.

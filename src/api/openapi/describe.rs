@@ -6,7 +6,9 @@ use utoipa::openapi::response::{Response, Responses};
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement, SecurityScheme};
 use utoipa::openapi::{Content, Ref, RefOr, Schema};
 
+use crate::http::access::token_scope;
 use config::Scope;
+use model::Named as _;
 
 const JSON: &str = "application/json";
 const PROBLEM: &str = "application/problem+json";
@@ -38,8 +40,10 @@ pub(crate) fn base() -> utoipa::openapi::OpenApi {
 pub(crate) fn complete(api: &mut utoipa::openapi::OpenApi, scope: Option<Scope>) {
     for operation in api.paths.paths.values_mut().flat_map(operations) {
         if let Some(scope) = scope {
-            let scopes = [format!("{scope:?}").to_lowercase()];
-            operation.security = Some(vec![SecurityRequirement::new("token", scopes)]);
+            // Any one of the requirements suffices.
+            let scopes = (scope == Scope::Stock).then_some(Scope::Write).into_iter().chain([scope]);
+            let required = |scope| SecurityRequirement::new("token", [token_scope(scope).name()]);
+            operation.security = Some(scopes.map(required).collect());
         }
         for status in implied(operation, scope) {
             let answers = &mut operation.responses.responses;

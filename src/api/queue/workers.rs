@@ -45,7 +45,7 @@ impl WorkRequest {
         let asker = access::sent_token(admin, request.headers());
         let asker = asker.filter(|asker| asker.scopes.contains(&Scope::Write))?;
         let (topic, caller) = (topic.to_owned(), request.extensions().get::<Caller>()?.clone());
-        access::admit(asker, request);
+        access::admit(&asker.name, request);
         Some(Self { topic, verb, caller })
     }
 

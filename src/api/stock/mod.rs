@@ -34,7 +34,8 @@ pub(crate) const ROUTES: &[Route] = routes! {
     Read: get, list, movements, days::get, reorder::list, export::reorder::export, shortfalls::list,
         preorders::list, locations::get, location_kinds::list, export::export, export::channel::export, skus::get,
         lifecycle::kits, reservations::get, reservations::list;
-    Write: movements::post, reservations::post, reservations::confirm, reservations::release,
+    Stock: movements::post;
+    Write: reservations::post, reservations::confirm, reservations::release,
         reservations::extend, skus::put, lifecycle::rename, lifecycle::merge, lifecycle::archive,
         lifecycle::unarchive, locations::put, location_kinds::put;
 };

@@ -144,11 +144,13 @@ function askToSignIn() {
 
 async function signIn(form) {
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
-  const body = new URLSearchParams({ token: form.token.value, zone, offset: -new Date().getTimezoneOffset() });
+  const body = new URLSearchParams({ ...Object.fromEntries(new FormData(form)), zone, offset: -new Date().getTimezoneOffset() });
   const answer = await fetch(form.action, { method: "POST", body }).catch(() => null);
   const refusal = answer ? parse(await answer.text()).querySelector("p")?.textContent : "The server does not answer.";
   form.querySelector(".refused").textContent = refusal ?? "";
   if (!answer?.ok) return;
+  if (form.id === "join") return location.replace("/console/stock");
+  if (form.id === "new-password") say("Your password is changed, and your other sessions have ended.");
   if (!byId("sign-in")) return location.reload();
   form.reset();
   byId("sign-in").close();
@@ -381,13 +383,14 @@ document.addEventListener("keydown", (event) => {
   }
 });
 
-document.addEventListener("focusin", ({ target }) => target.matches(".cell > input") && target.select());
+document.addEventListener("focusin", ({ target }) => target.matches(".cell > input, input[readonly]") && target.select());
 document.addEventListener("click", ({ target }) => target.closest("[data-dismiss]")?.closest(".message").remove());
 
 // The start
 
-// A link may carry a token. Browsers do not send this part of an address to any server.
-const linkedToken = new URLSearchParams(location.hash.slice(1)).get("token");
+// A link may carry a token or an invitation. Browsers do not send this part of an address to any server.
+const linked = new URLSearchParams(location.hash.slice(1));
+const linkedToken = linked.get("token");
 if (linkedToken) history.replaceState(null, "", location.pathname + location.search);
 if (byId("content")) {
   // An address that this script has set has no page of its own in the browser's history.
@@ -396,7 +399,14 @@ if (byId("content")) {
   prepare();
   refreshSummary().catch(() => {});
   setTimeout(keepFresh, REFRESH_MS);
+} else if (byId("join")) {
+  const fields = byId("join").elements;
+  fields.invitation.value = linked.get("invitation");
+  Object.assign(fields.name, { value: linked.get("name"), readOnly: linked.has("name") });
+  if (linked.has("name")) fields.new_password.focus();
+  addEventListener("hashchange", () => location.reload());
 } else if (linkedToken) {
-  document.forms[0].token.value = linkedToken;
-  signIn(document.forms[0]);
+  byId("by-token").parentElement.open = true;
+  byId("by-token").token.value = linkedToken;
+  signIn(byId("by-token"));
 }

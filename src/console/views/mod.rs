@@ -22,6 +22,7 @@ mod channels;
 mod count;
 mod files;
 mod orders;
+mod people;
 mod receive;
 mod reorder;
 mod rules;
@@ -43,7 +44,7 @@ struct Route {
     view: View,
 }
 
-const ROUTES: [&[Route]; 11] = [
+const ROUTES: [&[Route]; 12] = [
     stock::ROUTES,
     attention::ROUTES,
     orders::ROUTES,
@@ -54,6 +55,7 @@ const ROUTES: [&[Route]; 11] = [
     channels::ROUTES,
     audit::ROUTES,
     rules::ROUTES,
+    people::ROUTES,
     system::ROUTES,
 ];
 

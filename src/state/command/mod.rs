@@ -379,6 +379,9 @@ pub enum ApiRequest {
     /// Renames a SKU, or merges it into another.
     #[serde(rename = "since 3: MergeSku")]
     MergeSku(SkuMerge),
+    /// Changes the people who sign in.
+    #[serde(rename = "since 4: People")]
+    People(crate::people::PeopleRequest),
 }
 
 /// An order that a person closes.

@@ -109,6 +109,9 @@ pub enum RequestRefusal {
         /// The held units.
         held: i64,
     },
+    /// A request about people is refused.
+    #[serde(rename = "since 4: People")]
+    People(crate::people::PeopleRefusal),
 }
 
 /// A line for which there are not enough units.

@@ -32,6 +32,7 @@ use crate::machine::versions::Versions;
 use crate::notices::Notice;
 use crate::notices::attention::Attention;
 use crate::order::Order;
+use crate::people::People;
 use crate::queue::Queue;
 use crate::skus::Barcodes;
 use crate::stock::Stock;
@@ -147,6 +148,9 @@ pub struct Data {
     /// Invitations, removed nodes, and the rotation of keys.
     #[serde(with = "formats::since_4")]
     pub trust: ClusterTrust,
+    /// The people who sign in.
+    #[serde(with = "formats::since_4")]
+    pub people: People,
     /// The kinds and the managers of locations.
     #[serde(with = "formats::since_4")]
     pub location_kinds: LocationKinds,
@@ -318,6 +322,9 @@ impl Data {
         }
         if !self.location_kinds.is_empty() {
             visitor.part("location kinds", &self.location_kinds);
+        }
+        if self.people != People::default() {
+            visitor.part("people", &self.people);
         }
         if self.trust != ClusterTrust::default() {
             visitor.part("trust", &self.trust);

@@ -59,6 +59,7 @@ impl Data {
                 ClusterIdentity { id: plan.id, restored_from: self.identity.id, copy_of };
         }
         self.trust = self.trust.restored();
+        self.people.end_tickets();
         for (name, channel) in &mut self.channels {
             let (definition, delivers) = (&mut channel.definition, channel.erp.delivers);
             definition.shadow |= (definition.pushes || delivers)

@@ -53,6 +53,12 @@ impl State {
                 })
             }
             ApiRequest::MergeSku(asked) => AnsweredRequest::Changed(self.merge_sku(work, &asked)),
+            ApiRequest::People(asked) => {
+                match self.data.people.apply(work.stamp.now, work.token.clone(), asked) {
+                    Ok(()) => AnsweredRequest::Changed(Ok(())),
+                    Err(why) => AnsweredRequest::Refused(RequestRefusal::People(why)),
+                }
+            }
             ApiRequest::Letters(letters) => self.letters(work, letters),
             ApiRequest::CloseOrder(asked) => {
                 AnsweredRequest::Changed(self.close_order(work, &asked))

@@ -1,0 +1,198 @@
+//! `/v1/users`: the people who sign in, and their invitations. `sessions` signs them in, with `passwords`.
+
+pub(crate) mod passwords;
+pub(crate) mod sessions;
+
+use axum::Extension;
+use axum::extract::State;
+use state::Key;
+use state::command::ApiRequest;
+use state::limits::{PEOPLE_MAX, PERSON_INVITATION_MS};
+use state::people::{PeopleRefusal, PeopleRequest, Person, PersonRole, login};
+
+use crate::http::extract::{Json, Path};
+use crate::http::route::{Route, routes};
+use crate::http::view;
+use crate::imports::run::patiently;
+use crate::{AdminApi, Problem, random_id};
+use base::clock::{now_ms, rfc3339};
+use base::text::url_encoded;
+use connectors::key;
+use model::OpenEnum;
+use model::access::{NewUser, TokenDetails, UserDetails, UserEdit, UserInvitation, UserRole};
+use model::cluster::Confirmation;
+use model::page::ListPage;
+use node::escrow::Requester;
+
+pub(crate) const ROUTES: &[Route] = routes! {
+    Open: sessions::begin;
+    Read: sessions::end;
+    Admin: list, invite, invite_again, put, remove;
+};
+
+/// Most characters of a name.
+const NAME_CHARS_MAX: usize = 60;
+
+impl From<PeopleRefusal> for Problem {
+    fn from(why: PeopleRefusal) -> Self {
+        let (code, detail) = match why {
+            PeopleRefusal::Unknown => return Self::missing("nobody has that name".into()),
+            PeopleRefusal::WrongLogin => return Self::wrong_login(),
+            PeopleRefusal::NameTaken => {
+                ("name_taken", "a person or a token has that name already".into())
+            }
+            PeopleRefusal::TooMany => {
+                ("too_many_people", format!("at most {PEOPLE_MAX} people can sign in"))
+            }
+            PeopleRefusal::LastOwner => {
+                ("last_owner", "this is the last owner: another owner must join first".into())
+            }
+            PeopleRefusal::InvitationEnded => (
+                "invitation_ended",
+                "this link was used or has expired: ask an owner for a new one".into(),
+            ),
+        };
+        Self::conflict(code, detail)
+    }
+}
+
+fn stored_role(role: &OpenEnum<UserRole>) -> Result<PersonRole, Problem> {
+    match role.known() {
+        Some(UserRole::Owner) => Ok(PersonRole::Owner),
+        Some(UserRole::Manager) => Ok(PersonRole::Manager),
+        Some(UserRole::Warehouse) => Ok(PersonRole::Warehouse),
+        Some(UserRole::Viewer) => Ok(PersonRole::Viewer),
+        None => Err(Problem::unprocessable("invalid", "role: owner, manager, warehouse or viewer")),
+    }
+}
+
+const fn role_of(person: &Person) -> UserRole {
+    match person.role {
+        PersonRole::Owner => UserRole::Owner,
+        PersonRole::Manager => UserRole::Manager,
+        PersonRole::Warehouse => UserRole::Warehouse,
+        PersonRole::Viewer => UserRole::Viewer,
+    }
+}
+
+/// Checks the name of a new person. The history must tell it from those of tokens.
+fn check_name(admin: &AdminApi, name: &str) -> Result<(), Problem> {
+    let is_hidden = |letter: char| letter.is_control() || base::terminal::steers(letter);
+    if name.chars().count() > NAME_CHARS_MAX
+        || !name.contains(char::is_alphanumeric)
+        || name.contains(is_hidden)
+    {
+        let why = format!(
+            "a name is one line of at most {NAME_CHARS_MAX} characters, with a letter or a digit"
+        );
+        return Err(Problem::unprocessable("invalid", why));
+    } else if admin.config.admin.tokens.iter().any(|token| login(&token.name) == login(name)) {
+        return Err(PeopleRefusal::NameTaken.into());
+    }
+    Ok(())
+}
+
+/// Commits a request. A token that manages people can make an owner, so it must be allowed all that an owner is.
+async fn commit(
+    admin: &AdminApi,
+    asker: Option<&TokenDetails>,
+    request: PeopleRequest,
+) -> Result<(), Problem> {
+    if asker.is_some_and(|asker| !asker.allows_all()) {
+        return Err(Problem::forbidden("this needs the scopes read, write and admin".into()));
+    }
+    let requester = Requester { idempotency: None, token: asker.map(|asker| asker.name.as_str()) };
+    admin.asked(requester, ApiRequest::People(request)).await.map(drop)
+}
+
+/// A new invitation, and the hash of its secret.
+fn invitation(name: Option<&str>) -> Result<(UserInvitation, Key), Problem> {
+    let invitation = random_id()?;
+    let name = name.map(|name| format!("&name={}", url_encoded(name.trim()))).unwrap_or_default();
+    // Browsers send the fragment to no server, so no proxy logs it.
+    let path = format!("/console/join#invitation={invitation}{name}");
+    let (hash, expires_at) = (key(invitation.as_bytes()), rfc3339(now_ms() + PERSON_INVITATION_MS));
+    Ok((UserInvitation { path, invitation, expires_at }, hash))
+}
+
+/// Opens the invitation of a new cluster's owner, and returns the path of its link.
+pub async fn invite_first_owner(admin: &AdminApi) -> Result<String, String> {
+    let why = |problem: Problem| problem.detail().to_string();
+    let (invitation, hash) = invitation(None).map_err(why)?;
+    let opened = patiently(|| commit(admin, None, PeopleRequest::InviteFirstOwner(hash))).await;
+    opened.map(|()| invitation.path).map_err(why)
+}
+
+/// All people, by name.
+#[utoipa::path(get, path = "/v1/users", operation_id = "list_users", tag = "people",
+    responses((status = 200, body = ListPage<UserDetails>)))]
+async fn list(State(admin): State<AdminApi>) -> Json<ListPage<UserDetails>> {
+    let details = |person: &Person| UserDetails {
+        name: person.name.clone(),
+        role: role_of(person).into(),
+        signed_in_at: person.signed_in.map(rfc3339),
+        invited_until: person
+            .invitation
+            .map(|of| of.ends)
+            .filter(|ends| *ends > now_ms())
+            .map(rfc3339),
+    };
+    let items = admin.read().state().data().people.all().map(details).collect();
+    Json(ListPage { items, next: None })
+}
+
+/// Adds a person, and returns the link with which they set their password.
+///
+/// Each change of people needs the scopes `read` and `write` too.
+#[utoipa::path(post, path = "/v1/users", operation_id = "invite_user", tag = "people", request_body = NewUser,
+    responses((status = 200, body = UserInvitation), (status = 409, body = Problem)))]
+async fn invite(
+    State(admin): State<AdminApi>,
+    Extension(asker): Extension<TokenDetails>,
+    Json(NewUser { name, role }): Json<NewUser>,
+) -> Result<Json<UserInvitation>, Problem> {
+    check_name(&admin, &name)?;
+    let (invitation, hash) = invitation(Some(&name))?;
+    commit(&admin, Some(&asker), PeopleRequest::Invite(name, stored_role(&role)?, hash)).await?;
+    Ok(Json(invitation))
+}
+
+/// Replaces the invitation of a person who has lost it, or their password. That password works until the link is used.
+#[utoipa::path(post, path = "/v1/users/{name}/invitation", operation_id = "reset_user", tag = "people",
+    params(("name" = String, Path)), responses((status = 200, body = UserInvitation)))]
+async fn invite_again(
+    State(admin): State<AdminApi>,
+    Extension(asker): Extension<TokenDetails>,
+    Path(name): Path<String>,
+) -> Result<Json<UserInvitation>, Problem> {
+    let (invitation, hash) = invitation(Some(&name))?;
+    commit(&admin, Some(&asker), PeopleRequest::InviteAgain(name, hash)).await?;
+    Ok(Json(invitation))
+}
+
+/// Changes the role of a person, also in their open sessions.
+#[utoipa::path(put, path = "/v1/users/{name}", operation_id = "put_user", tag = "people",
+    params(("name" = String, Path)), request_body = UserEdit,
+    responses((status = 200, body = Confirmation), (status = 409, description = "It is the last owner", body = Problem)))]
+async fn put(
+    State(admin): State<AdminApi>,
+    Extension(asker): Extension<TokenDetails>,
+    Path(name): Path<String>,
+    Json(UserEdit { role }): Json<UserEdit>,
+) -> Result<Json<Confirmation>, Problem> {
+    commit(&admin, Some(&asker), PeopleRequest::SetRole(name, stored_role(&role)?)).await?;
+    Ok(view::DONE)
+}
+
+/// Removes a person, their sessions, and the open invitations that they made. The history keeps their name.
+#[utoipa::path(delete, path = "/v1/users/{name}", operation_id = "remove_user", tag = "people",
+    params(("name" = String, Path)),
+    responses((status = 200, body = Confirmation), (status = 409, description = "It is the last owner", body = Problem)))]
+async fn remove(
+    State(admin): State<AdminApi>,
+    Extension(asker): Extension<TokenDetails>,
+    Path(name): Path<String>,
+) -> Result<Json<Confirmation>, Problem> {
+    commit(&admin, Some(&asker), PeopleRequest::Remove(name)).await?;
+    Ok(view::DONE)
+}

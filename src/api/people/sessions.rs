@@ -1,0 +1,131 @@
+//! `/v1/session`: signing in and out. The cluster keeps the sessions, so they work on each node and outlast a restart.
+
+use axum::Extension;
+use axum::extract::{DefaultBodyLimit, FromRequest as _, Request, State};
+use axum::http::HeaderMap;
+use state::limits::PERSON_SESSION_MS;
+use state::people::{PeopleRequest, PersonRole, Proof, SignIn};
+
+use super::{check_name, commit, role_of};
+use crate::http::extract::Json;
+use crate::http::{access, view};
+use crate::{AdminApi, Problem, random_id};
+use base::clock::{now_ms, rfc3339};
+use base::http::Caller;
+use connectors::key;
+use model::access::{NewSession, SessionRequest, TokenDetails, TokenScope};
+use model::cluster::Confirmation;
+
+/// The beginning of each session's token.
+const PREFIX: &str = "session-";
+/// Most bytes of a sign-in, which anybody may send.
+const SIGN_IN_BYTES_MAX: usize = 8 << 10;
+
+/// The person whose session has this token.
+pub(crate) async fn person(
+    admin: &AdminApi,
+    token: &str,
+    is_change: bool,
+) -> Result<Option<TokenDetails>, Problem> {
+    use TokenScope::{Admin, Read, Stock, Write};
+    if !token.starts_with(PREFIX) {
+        return Ok(None);
+    }
+    let find = || {
+        let replica = admin.read();
+        let person = replica.state().data().people.of_session(&key(token.as_bytes()), now_ms())?;
+        let scopes: &[TokenScope] = match person.role {
+            PersonRole::Owner => &[Read, Write, Admin],
+            PersonRole::Manager => &[Read, Write],
+            PersonRole::Warehouse => &[Read, Stock],
+            PersonRole::Viewer => &[Read],
+        };
+        let scopes = scopes.iter().copied().map(Into::into).collect();
+        Some(TokenDetails { name: person.name.clone(), scopes, role: Some(role_of(person).into()) })
+    };
+    if let Some(person) = find().filter(|_| !is_change) {
+        return Ok(Some(person));
+    }
+    // Another node may just have begun or revoked the session.
+    admin.barrier().await?;
+    Ok(find())
+}
+
+/// Signs a person in, and may set their password.
+#[utoipa::path(post, path = "/v1/session", operation_id = "sign_in", tag = "people", security(()),
+    request_body = SessionRequest,
+    responses((status = 200, body = NewSession), (status = 400, body = Problem),
+        (status = 401, description = "The name or the password is wrong", body = Problem), (status = 408, body = Problem),
+        (status = 409, description = "The invitation was used or has expired", body = Problem),
+        (status = 413, body = Problem), (status = 422, body = Problem),
+        (status = 429, description = "Five wrong passwords within a minute", body = Problem), (status = 503, body = Problem)))]
+pub(super) async fn begin(
+    State(admin): State<AdminApi>,
+    mut request: Request,
+) -> Result<Json<NewSession>, Problem> {
+    let from = request.extensions().get::<Caller>().map(|caller| caller.address);
+    DefaultBodyLimit::max(SIGN_IN_BYTES_MAX).apply(&mut request);
+    let Json(asked) = Json::<SessionRequest>::from_request(request, &()).await?;
+    admin.barrier().await?;
+    let proof = prove(&admin, &asked).await;
+    if proof.is_err() {
+        access::failed_login(from, "/v1/session").await;
+    }
+    let (proof, passwords) = (proof?, &admin.turns.passwords);
+    passwords.forget_attempts(&asked.name);
+    let new_password = match &asked.new_password {
+        Some(password) => Some(passwords.hash(password).await?),
+        None => None,
+    };
+    let token = format!("{PREFIX}{}", random_id()?);
+    let sign_in =
+        SignIn { name: asked.name.clone(), proof, new_password, session: key(token.as_bytes()) };
+    commit(&admin, None, PeopleRequest::SignIn(sign_in)).await?;
+    tracing::info!(
+        person = asked.name,
+        from = from.map(tracing::field::display),
+        "a person signed in"
+    );
+    Ok(Json(NewSession { token, expires_at: rfc3339(now_ms() + PERSON_SESSION_MS) }))
+}
+
+/// Checks a password or an invitation on this node, so that a guess adds nothing to the log.
+async fn prove(admin: &AdminApi, asked: &SessionRequest) -> Result<Proof, Problem> {
+    let (people, passwords) = (admin.read().state().data().people.clone(), &admin.turns.passwords);
+    let person = people.named(&asked.name);
+    match (&asked.password, &asked.invitation, &asked.new_password) {
+        (Some(password), None, _) => {
+            passwords.attempt(&asked.name, person.is_some(), now_ms())?;
+            let hash = person.and_then(|person| person.password.clone());
+            let is_right = passwords.matches(password, hash.as_deref()).await?;
+            hash.filter(|_| is_right).map(Proof::Password).ok_or_else(Problem::wrong_login)
+        }
+        (None, Some(invitation), Some(_)) => {
+            let proof = Proof::Invitation(key(invitation.as_bytes()));
+            people.check(&asked.name, &proof, now_ms())?;
+            if person.is_none() {
+                check_name(admin, &asked.name)?;
+            }
+            Ok(proof)
+        }
+        _ => Err(Problem::unprocessable(
+            "invalid",
+            "send either a password, or an invitation and a new password",
+        )),
+    }
+}
+
+/// Ends the session that sends this request.
+#[utoipa::path(delete, path = "/v1/session", operation_id = "sign_out", tag = "people",
+    responses((status = 200, body = Confirmation), (status = 404, description = "The token is no session", body = Problem)))]
+pub(super) async fn end(
+    State(admin): State<AdminApi>,
+    Extension(asker): Extension<TokenDetails>,
+    headers: HeaderMap,
+) -> Result<Json<Confirmation>, Problem> {
+    asker.role.ok_or_else(|| {
+        Problem::missing("this token is no session: remove it from the config".into())
+    })?;
+    commit(&admin, None, PeopleRequest::SignOut(key(access::bearer(&headers).as_bytes()))).await?;
+    Ok(view::DONE)
+}

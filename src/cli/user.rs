@@ -1,0 +1,86 @@
+//! `stockraft user …`
+
+use clap::{Args, Subcommand};
+
+use super::ask::{ask, client};
+use super::output::{line, show, table};
+use super::{CommandError, NodeAddress, one_of};
+use client::ApiCall;
+use model::OpenEnum;
+use model::access::{NewUser, UserDetails, UserEdit, UserInvitation, UserRole};
+use model::cluster::Confirmation;
+use model::page::ListPage;
+
+#[derive(Args)]
+pub(super) struct UserArgs {
+    #[command(subcommand)]
+    command: UserCommand,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+#[derive(Subcommand)]
+enum UserCommand {
+    /// Lists the people and their roles.
+    #[command(after_help = "Example:\n  stockraft user list")]
+    List,
+    /// Adds a person, and prints the link with which they set their password.
+    #[command(after_help = "Example:\n  stockraft user invite 'Ben Okafor' --role warehouse")]
+    Invite(NameAndRole),
+    /// Changes the role of a person.
+    #[command(after_help = "Example:\n  stockraft user set 'Ben Okafor' --role manager")]
+    Set(NameAndRole),
+    /// Prints a new link for a person who has lost their password or their invitation.
+    #[command(after_help = "Example:\n  stockraft user reset Anna")]
+    Reset {
+        /// The person.
+        name: String,
+    },
+    /// Removes a person, and ends their sessions.
+    #[command(after_help = "Example:\n  stockraft user remove 'Ben Okafor'")]
+    Remove {
+        /// The person.
+        name: String,
+    },
+}
+
+#[derive(Args)]
+struct NameAndRole {
+    /// The name with which the person signs in.
+    name: String,
+    /// What they may do.
+    #[arg(long, value_parser = one_of::<UserRole>())]
+    role: OpenEnum<UserRole>,
+}
+
+pub(super) async fn run(UserArgs { command, target }: UserArgs) -> Result<(), CommandError> {
+    let change = match command {
+        UserCommand::List => None,
+        UserCommand::Invite(NameAndRole { name, role }) => {
+            return invite(&target, ApiCall::post(&["v1", "users"]).body(&NewUser { name, role }))
+                .await;
+        }
+        UserCommand::Reset { name } => {
+            return invite(&target, ApiCall::post(&["v1", "users", &name, "invitation"])).await;
+        }
+        UserCommand::Set(NameAndRole { name, role }) => {
+            Some(ApiCall::put(&["v1", "users", &name]).body(&UserEdit { role }))
+        }
+        UserCommand::Remove { name } => Some(ApiCall::delete(&["v1", "users", &name])),
+    };
+    if let Some(call) = change {
+        ask::<Confirmation>(&target, call).await?;
+    }
+    let all = ask::<ListPage<UserDetails>>(&target, ApiCall::get(&["v1", "users"])).await?;
+    show(&target, &all, |all| table!(&all.items, [role, signed_in_at, invited_until, name]));
+    Ok(())
+}
+
+async fn invite(target: &NodeAddress, call: ApiCall) -> Result<(), CommandError> {
+    let invitation = ask::<UserInvitation>(target, call).await?;
+    let link = format!("{}{}", client(target)?.node(), invitation.path);
+    let note =
+        format!("This link sets the password. It works once, until {}.", invitation.expires_at);
+    show(target, &invitation, |_| vec![vec![line(&link)], vec![line(&note)]]);
+    Ok(())
+}
