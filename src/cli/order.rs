@@ -10,6 +10,7 @@ use client::{Answer, ApiCall};
 use model::OpenEnum;
 use model::orders::{
     ClosingOutcome, CountedOrders, OrderClosing, OrderFilters, OrderSort, OrderSummary, OrderWay,
+    ReturnDetails, ReturnRequest,
 };
 use model::page::ListPage;
 
@@ -29,6 +30,26 @@ pub(super) enum OrderCommand {
         channel: String,
         /// The order's id, or the number that customers see.
         number: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Takes goods back from a shipped order. If the shop restocks them too, they count once.
+    #[command(
+        after_help = "Example:\n  stockraft order return shopify 1042 MUG-01 --sellable 2 --damaged 1"
+    )]
+    Return {
+        /// The channel.
+        channel: String,
+        /// The order's id, or the number that customers see.
+        number: String,
+        /// The SKU.
+        sku: String,
+        /// Units that go back on sale.
+        #[arg(long, default_value_t = 0)]
+        sellable: u32,
+        /// Units that go to the location `damaged`.
+        #[arg(long, default_value_t = 0)]
+        damaged: u32,
         #[command(flatten)]
         target: NodeAddress,
     },
@@ -94,6 +115,15 @@ pub(super) async fn run(command: OrderCommand) -> Result<(), CommandError> {
         OrderCommand::Show { channel, number, target } => {
             let call = ApiCall::get(&["v1", "orders", &channel, &number, "way"]);
             show(&target, &ask::<OrderWay>(&target, call).await?, |way| way_rows(way));
+            Ok(())
+        }
+        OrderCommand::Return { channel, number, sku, sellable, damaged, target } => {
+            let call = ApiCall::post(&["v1", "orders", &channel, &number, "returns"]);
+            let call = call.body(&ReturnRequest { sku, sellable, damaged });
+            let all = ask::<ListPage<ReturnDetails>>(&target, call).await?;
+            show(&target, &all, |all| {
+                table!(&all.items, [sku, shipped, restocked, sellable, damaged])
+            });
             Ok(())
         }
         OrderCommand::Close { channel, numbers, outcome, target } => {

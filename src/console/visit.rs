@@ -86,7 +86,14 @@ impl ApiAccess {
         let request =
             request.map_err(|error| Refusal::new(format!("This is too long: {error}.")))?;
         let Ok(response) = self.api.call(request).await;
-        if response.status().is_success() { Ok(response) } else { Err(refusal(response).await) }
+        // Movements that are refused together have a result each, and no problem document.
+        let has_results = response.status() == StatusCode::CONFLICT
+            && header(response.headers(), "content-type") == Some("application/json");
+        if response.status().is_success() || has_results {
+            Ok(response)
+        } else {
+            Err(refusal(response).await)
+        }
     }
 
     /// Sends a call, and returns the response's JSON.
@@ -179,6 +186,26 @@ impl Visit {
     /// All values of a field, in order.
     pub(crate) fn values(&self, name: &str) -> Vec<String> {
         self.fields().into_iter().filter(|(key, _)| key == name).map(|(_, value)| value).collect()
+    }
+
+    /// The rows of a form's table: the first values of these fields, the second values, and so on.
+    pub(crate) fn rows<const N: usize>(&self, names: [&str; N]) -> Vec<[String; N]> {
+        let mut columns = names.map(|name| self.values(name).into_iter());
+        let rows = columns.iter().map(ExactSizeIterator::len).min().unwrap_or(0);
+        (0..rows).map(|_| columns.each_mut().map(|of| of.next().unwrap_or_default())).collect()
+    }
+
+    /// Returns true if the action is repeated with a flag: see [`again`](Self::again).
+    pub(crate) fn has(&self, flag: &str) -> bool {
+        !self.values(flag).is_empty()
+    }
+
+    /// A suggestion for a reference, from the browser's time.
+    pub(crate) fn new_reference(&self, prefix: &str) -> String {
+        let now = i64::try_from(base::clock::now_ms()).unwrap_or_default();
+        let zone = jiff::tz::TimeZone::get(self.zone()).unwrap_or(jiff::tz::TimeZone::UTC);
+        let now = jiff::Timestamp::from_millisecond(now).unwrap_or_default().to_zoned(zone);
+        format!("{prefix}-{}", now.strftime("%y%m%d-%H%M%S"))
     }
 
     /// The fields as a `T`. An empty field counts as missing.

@@ -88,6 +88,10 @@ pub struct ReceiptQuery {
     /// Also take a list as it was typed or scanned, as a count does. Its units are `arrived` or `expected`.
     #[param(value_type = Option<String>)]
     pub list: Option<OpenEnum<ReceiptUnits>>,
+    /// Who sends the goods.
+    pub supplier: Option<String>,
+    /// The day on which they are due, such as 2027-01-31.
+    pub due: Option<String>,
 }
 
 /// The options of a mapping.
@@ -275,9 +279,40 @@ pub struct ReceiptLineDetails {
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct ReceiptDetails {
     pub reference: String,
+    /// Who sends the goods.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub supplier: Option<String>,
+    /// The day on which they are due, such as 2027-01-31.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub due: Option<String>,
     /// The names of its part deliveries.
     pub deliveries: Vec<String>,
     pub lines: Vec<ReceiptLineDetails>,
+}
+
+/// The goods of one purchase order or transfer that are on their way to one location.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct IncomingGoods {
+    /// Empty for movements that named none.
+    pub reference: String,
+    pub location: String,
+    /// Who sends the goods.
+    pub supplier: Option<String>,
+    /// The day on which they are due, such as 2027-01-31.
+    pub due: Option<String>,
+    /// The number of SKUs.
+    pub lines: u64,
+    pub units: i64,
+}
+
+/// The incoming goods that have all arrived.
+#[derive(Default, Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ArrivalQuery {
+    /// The purchase order or the transfer. Empty for movements that named none.
+    pub reference: String,
+    /// Only the goods for this location.
+    pub location: Option<String>,
 }
 
 /// The totals of a reference.

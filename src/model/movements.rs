@@ -3,7 +3,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 
 use crate::orders::CountedOrders;
 use crate::{OpenEnum, named_enum};
@@ -76,6 +76,15 @@ pub struct MovementsRequest {
     pub atomic: bool,
 }
 
+/// The checks of a request with movements.
+#[derive(Default, Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct MovementsQuery {
+    /// Book nothing if a location is new, or a quantity is implausible.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unless_large: bool,
+}
+
 // The cluster stores a hash of this type's JSON to tell a duplicate from a conflict. A new field must be skipped while it
 // is not set, and the order of the fields must stay.
 /// One movement.
@@ -129,7 +138,8 @@ pub struct MovementResult {
     /// For a count that was applied where units are committed: the orders that hold them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub open_orders: Option<CountedOrders>,
-    /// For a count that was applied at a location which a feed or an ERP manages: what becomes of it.
+    /// For a count that was applied at a location which a feed or an ERP manages: what becomes of it. Otherwise, the
+    /// location that another spelling was taken for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
 }

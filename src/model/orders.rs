@@ -176,6 +176,32 @@ impl fmt::Display for OrderName {
     }
 }
 
+/// Goods that came back from an order.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReturnRequest {
+    pub sku: String,
+    /// Units that go back on sale, at the location that shipped them.
+    #[serde(default)]
+    pub sellable: u32,
+    /// Units that go to the location for damaged goods, which is not for sale.
+    #[serde(default)]
+    pub damaged: u32,
+}
+
+/// The returns of one SKU of an order.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct ReturnDetails {
+    pub sku: String,
+    pub name: Option<String>,
+    pub shipped: i64,
+    /// The units that a channel has restocked.
+    pub restocked: i64,
+    /// The units that people have taken as sellable, and as damaged.
+    pub sellable: i64,
+    pub damaged: i64,
+}
+
 /// How to close an order.
 #[derive(Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]

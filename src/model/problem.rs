@@ -10,8 +10,8 @@ use crate::{OpenEnum, named_enum};
 pub struct ProblemParameters {
     /// The single errors, without the name of a file and without flags.
     pub errors: Vec<InputError>,
-    /// The options of the request that may fix them: `columns`, `sheet`, `location`, `locations`, `new_skus`, `skip_bad` or
-    /// `delivery`.
+    /// The options of the request that may fix them: `columns`, `sheet`, `location`, `locations`, `new_skus`, `skip_bad`,
+    /// `delivery` or `unless_large`.
     #[schema(value_type = Vec<String>)]
     pub options: Vec<OpenEnum<RequestOption>>,
 }
@@ -28,5 +28,6 @@ named_enum! {
     RequestOption {
         Columns = "columns", Sheet = "sheet", Location = "location", Locations = "locations",
         NewSkus = "new_skus", SkipBad = "skip_bad", Delivery = "delivery",
+        UnlessLarge = "unless_large",
     }
 }

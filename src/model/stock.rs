@@ -79,6 +79,12 @@ impl StockDetails {
         self.sellable.unwrap_or(self.total.available)
     }
 
+    /// Its units at a location.
+    #[must_use]
+    pub fn at(&self, location: &str) -> UnitsByKind {
+        self.locations.get(location).cloned().unwrap_or_default()
+    }
+
     /// Returns true if it has stock at a location where counts are refused.
     #[must_use]
     pub fn has_read_only(&self) -> bool {
@@ -118,7 +124,7 @@ named_enum! { BlockedReason {
 } }
 
 /// Quantities, in whole units.
-#[derive(Default, Deserialize, Serialize, ToSchema)]
+#[derive(Clone, Default, Deserialize, Serialize, ToSchema)]
 pub struct UnitsByKind {
     pub on_hand: i64,
     pub committed: i64,

@@ -185,6 +185,10 @@ pub const SIDE_SOURCES_MAX: usize = 100;
 pub const ARRIVAL_BATCHES_MAX: usize = 8;
 /// Lines of one reference that goods are received against.
 pub const RECEIPT_LINES_MAX: usize = 10_000;
+/// Orders whose returns by people are kept.
+pub const RETURNED_ORDERS_MAX: usize = 200_000;
+/// Such returns of one order.
+pub const ORDER_RETURNS_MAX: usize = 1_000;
 /// People of a cluster.
 pub const PEOPLE_MAX: usize = 200;
 /// Sessions of one person. One more ends the oldest.

@@ -52,16 +52,16 @@ test("another site cannot press a button", async () => {
 });
 
 test("a correction counts once, under the token's name, even if its answer is lost", async () => {
-  await edit(page, "MUG", "1,200", HOSTILE);
+  await edit(page, "MUG", "1,005", HOSTILE);
   await inspect(page, "stock-editing");
   await page.route("**/stock/correct", (route) => route.fetch({ headers: { ...route.request().headers(), "sec-fetch-site": "same-origin" } }).then(() => route.abort()), { times: 1 });
   await save(page, "MUG").click();
   await sees(page, "The server did not answer");
   await node.run("stock", "receive", "MUG", "5");
   await save(page, "MUG").dblclick();
-  await sees(page, "MUG has 1,200 on hand now");
+  await sees(page, "MUG has 1,005 on hand now");
   const booked = (await history("MUG")).slice(0, 2).map((line) => [line.quantity, line.booked_by.token, line.reason]);
-  assert.deepEqual(booked, [[5, "owner", null], [1190, "clerk", HOSTILE]]);
+  assert.deepEqual(booked, [[5, "owner", null], [995, "clerk", HOSTILE]]);
 });
 
 test("two people edit one SKU", async () => {

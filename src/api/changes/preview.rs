@@ -27,7 +27,15 @@ const SAMPLE_MAX: usize = 100_000;
 const LARGE_FALL: i64 = 100;
 const LARGE_RISE: i64 = 1_000;
 /// A rise of one level that looks like an article's number.
-const HUGE_RISE: i64 = 1_000_000;
+pub(crate) const HUGE_RISE: i64 = 1_000_000;
+
+pub(crate) const fn is_large_fall(down: i64, units: i64) -> bool {
+    down >= LARGE_FALL && down >= units / 2
+}
+
+pub(crate) const fn is_large_rise(up: i64, units: i64) -> bool {
+    up >= LARGE_RISE && units > 0 && up / 10 >= units
+}
 
 /// A copy of the state, to try commands on.
 pub(crate) struct Rehearsal {
@@ -256,10 +264,8 @@ impl Sums {
         let large = [
             is_many(emptied, stocked)
                 .then(|| format!("{emptied} of {stocked} levels with stock go to 0")),
-            (down >= LARGE_FALL && down >= units / 2)
-                .then(|| format!("{down} of {units} units are taken off")),
-            (up >= LARGE_RISE && units > 0 && up / 10 >= units)
-                .then(|| format!("{up} units are added to {units}")),
+            is_large_fall(down, units).then(|| format!("{down} of {units} units are taken off")),
+            is_large_rise(up, units).then(|| format!("{up} units are added to {units}")),
             huge.map(|of| format!("{:?} rises to {} units", of.sku, of.after)),
             (is_many(new, skus) && !before.stock.is_empty())
                 .then(|| format!("{new} of {skus} SKUs are new")),

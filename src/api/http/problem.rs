@@ -58,6 +58,13 @@ impl Problem {
         Self { detail: format!("{} ({hint})", self.detail), ..self }
     }
 
+    /// The refusal of a request that is carried out without `unless_large`.
+    pub(crate) fn implausible(doubts: &[String]) -> Self {
+        let mut problem = Self::unprocessable("implausible", doubts.join("; "));
+        problem.parameters.get_or_insert_default().options.push(RequestOption::UnlessLarge.into());
+        problem
+    }
+
     /// The error in words.
     pub(crate) fn detail(&self) -> &str {
         &self.detail

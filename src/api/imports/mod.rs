@@ -8,11 +8,13 @@
 //! | `names` | the ledger's SKUs and locations for the names in a file |
 //! | `stock`, `receipt`, `listings`, `skus` | the plan for each kind of file: its checked rows |
 //! | `edits`, `outdated` | the edited rows of our own export; rows of other files that recent movements have overtaken |
+//! | `incoming` | purchase orders and transfers that are on their way |
 //! | `links` | the plan for links to listings of a catalogue |
 //! | `pieces` | the commands for a plan |
 //! | `run` | previews a plan, and carries it out |
 
 pub(crate) mod edits;
+mod incoming;
 mod links;
 mod list;
 mod listings;
@@ -52,8 +54,8 @@ pub use stock::{file_id, movement_input};
 pub use upload::{FILE_BYTES_MAX, WORKBOOK_COMMAND};
 
 pub(crate) const ROUTES: &[Route] = routes! {
-    Read: receipt, receipts;
-    Stock: layout, stock, receive;
+    Read: receipt, receipts, incoming::list;
+    Stock: layout, stock, receive, incoming::arrived;
     Write: skus, kits, link, listings;
 };
 

@@ -19,6 +19,12 @@ fn key(name: &str) -> String {
     folded(name).filter(|letter| letter.is_alphanumeric()).collect()
 }
 
+/// A known location that differs from a name at most by letter case and punctuation.
+pub(crate) fn spelt_like<'a>(known: &'a BTreeSet<String>, name: &str) -> Option<&'a String> {
+    let own = key(name);
+    known.iter().find(|known| !own.is_empty() && key(known) == own)
+}
+
 /// A SKU without all that a spreadsheet or another program may change.
 pub(super) fn loose(sku: &str) -> String {
     key(without_decimals(sku).unwrap_or(sku)).trim_start_matches('0').into()
@@ -97,11 +103,9 @@ impl Locations {
         move |name| keys.contains(&key(name))
     }
 
-    /// A known location that differs at most by letter case and punctuation.
     fn find(&self, name: &str, reading: &mut Reading) -> Option<String> {
         self.known.get(name).cloned().or_else(|| {
-            let own = key(name);
-            let known = self.known.iter().find(|known| !own.is_empty() && key(known) == own)?;
+            let known = spelt_like(&self.known, name)?;
             reading.assume(format!("the location {name:?} is {known:?}"));
             Some(known.clone())
         })

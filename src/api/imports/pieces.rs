@@ -10,7 +10,8 @@ use std::sync::Arc;
 use sheets::{LineFault, Reading};
 use state::allocation::policy::Policy;
 use state::changes::{
-    ChangeKind, ChangeRows, ChangeStep, CountedLevel, ReceivedLine, SkuListings, SkuRow, is_count,
+    ChangeKind, ChangeRows, ChangeStep, CountedLevel, PurchaseTerms, ReceivedLine, SkuListings,
+    SkuRow, is_count,
 };
 use state::command::MovementRequest;
 use state::ledger::{MovementKind, Occurrence};
@@ -69,6 +70,7 @@ pub(crate) struct Plan {
     pub(super) new_locations: Vec<NewName>,
     /// The references under which it receives goods.
     pub(super) references: Vec<String>,
+    pub(super) terms: PurchaseTerms,
     /// True if its counts are computed from the state, so that they have all movements up to then.
     pub(super) is_of_state: bool,
     /// The lines that a person has edited in this cluster's export, in ascending order.
@@ -83,6 +85,7 @@ impl Plan {
             reading: Reading::default(),
             new_locations: Vec::new(),
             references: Vec::new(),
+            terms: PurchaseTerms::default(),
             is_of_state: false,
             edited: Vec::new(),
         }

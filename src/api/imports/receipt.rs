@@ -6,9 +6,10 @@ use sheets::name::folded;
 use sheets::receipt::ReceiptRow;
 use sheets::{FileOptions, Hint, LineFault, Reading};
 use state::Data;
-use state::changes::{ChangeKind, Receipt, ReceiptLine, ReceivedLine};
+use state::changes::{ChangeKind, PurchaseTerms, Receipt, ReceiptLine, ReceivedLine};
 use state::limits::{NAME_LEN_MAX, RECEIPT_LINES_MAX};
 
+use super::incoming::{self, Destinations};
 use super::names::{self, Locations};
 use super::pieces::{Lined, Plan, PlannedRows};
 use super::upload::Upload;
@@ -48,13 +49,21 @@ pub(super) fn plan(
     let rows = rows.map_err(|fault| file.refusal(&fault))?;
     let mut locations = Locations::new(data, places, &mut reading)?;
     let mut lines = Lines::new();
+    let receipt = data.receipt(reference).unwrap_or_default();
+    let ordered = places.location.is_none().then(|| Destinations::of(data, reference, &receipt));
     for row in &rows {
-        if let Err(why) = add(data, row, options.new_skus, &mut lines, &mut locations, &mut reading)
-        {
+        if let Err(why) = add(
+            data,
+            row,
+            options.new_skus,
+            ordered.as_ref(),
+            &mut lines,
+            &mut locations,
+            &mut reading,
+        ) {
             reading.fault(row.line, why);
         }
     }
-    let receipt = data.receipt(reference).unwrap_or_default();
     let mut named = receipt.lines.values().flat_map(|line| line.arrived.keys());
     let delivery =
         named.find(|name| folded(name).eq(folded(delivery))).map_or(delivery, String::as_str);
@@ -89,12 +98,13 @@ pub(super) fn plan(
     lines.extend(lacking.into_iter().map(|row| Lined { line: 0, row }));
     let rows =
         PlannedRows::Receipt { reference: reference.into(), delivery: delivery.into(), lines };
-    let plan = Plan::new(rows, digest);
+    let plan =
+        Plan { terms: incoming::new_terms(data, reference, options)?, ..Plan::new(rows, digest) };
     Ok(Plan { reading, new_locations: locations.new, references: vec![reference.into()], ..plan })
 }
 
 /// A reference, in the letter case of its earlier files.
-fn known_as<'a>(data: &'a Data, reference: &'a str) -> &'a str {
+pub(super) fn known_as<'a>(data: &'a Data, reference: &'a str) -> &'a str {
     let headers = data.changes.known().values().map(|change| &change.header);
     let mut known =
         headers.filter(|of| of.kind == ChangeKind::Receipt).flat_map(|of| &of.references);
@@ -145,6 +155,7 @@ fn add(
     data: &Data,
     row: &ReceiptRow,
     creates: bool,
+    ordered: Option<&Destinations<'_>>,
     lines: &mut Lines,
     locations: &mut Locations,
     reading: &mut Reading,
@@ -159,7 +170,11 @@ fn add(
         reading.hints.insert(Hint::NewSkus);
         return Err(format!("there is no SKU {sku:?}{}", near.unwrap_or_default()));
     }
-    let Some(location) = locations.of_row(row.location.as_deref(), reading)? else {
+    let location = match ordered.filter(|_| row.location.is_none()) {
+        Some(ordered) => Some(ordered.of_sku(&sku, reading)?),
+        None => locations.of_row(row.location.as_deref(), reading)?,
+    };
+    let Some(location) = location else {
         reading.leave_out(row.line, "of locations that are left out");
         return Ok(());
     };
@@ -271,7 +286,10 @@ pub(super) fn details(data: &Data, reference: &str) -> Option<ReceiptDetails> {
     let receipt = data.receipt(reference).filter(|receipt| !receipt.lines.is_empty())?;
     let names: BTreeSet<&String> =
         receipt.lines.values().flat_map(|line| line.arrived.keys()).collect();
+    let PurchaseTerms { supplier, due } = incoming::terms(data, reference);
     Some(ReceiptDetails {
+        supplier,
+        due,
         reference: reference.into(),
         deliveries: names.into_iter().filter(|name| !name.is_empty()).cloned().collect(),
         lines: receipt

@@ -198,6 +198,7 @@ impl Import {
             rows: count(plan.len()),
             feed: self.feed.clone(),
             references: plan.references.clone(),
+            terms: plan.terms.clone(),
             ..ChangeHeader::default()
         };
         let last = rehearsal.data().changes.last_like(&header);

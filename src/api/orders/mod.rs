@@ -3,6 +3,7 @@
 pub(crate) mod deliveries;
 pub(crate) mod delivery_status;
 pub(crate) mod directory;
+mod returns;
 pub(crate) mod timeline;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,7 +34,8 @@ use model::{Named as _, OpenEnum};
 use node::replica::Frozen;
 
 pub(crate) const ROUTES: &[Route] = routes! {
-    Read: list, deliveries::order, timeline::get, delivery_status::get;
+    Read: list, deliveries::order, timeline::get, delivery_status::get, returns::list;
+    Stock: returns::take;
     Write: close;
 };
 

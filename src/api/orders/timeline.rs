@@ -40,10 +40,7 @@ pub(crate) async fn get(
     State(admin): State<AdminApi>,
     Path((channel, text)): Path<(String, String)>,
 ) -> Result<Json<OrderWay>, Problem> {
-    let found = find(admin.read().state(), &channel, &text);
-    let missing =
-        || format!("nothing was heard of an order {text:?} of {channel:?}, or it is forgotten");
-    let (place, order) = found.ok_or_else(|| Problem::missing(missing()))?;
+    let (place, order) = named_order(&admin, &channel, &text)?;
     let way = admin.look(move |frozen, history| {
         let delivery = order.delivery.as_ref().and_then(|delivery| {
             let (erp, id) = order.same_sale.iter().find(|(_, id)| *id == delivery.name)?;
@@ -55,6 +52,17 @@ pub(crate) async fn get(
     let mut way = way.await?;
     preorders::mark(&admin, std::slice::from_mut(&mut way.summary)).await?;
     Ok(Json(way))
+}
+
+/// The order with an id or a number.
+pub(super) fn named_order(
+    admin: &AdminApi,
+    channel: &str,
+    text: &str,
+) -> Result<(OrderPlace, Order), Problem> {
+    let missing =
+        || format!("nothing was heard of an order {text:?} of {channel:?}, or it is forgotten");
+    find(admin.read().state(), channel, text).ok_or_else(|| Problem::missing(missing()))
 }
 
 /// The order that a text names.

@@ -1,5 +1,6 @@
 //! `/v1/stock`: quantities.
 
+mod checks;
 pub(crate) mod days;
 pub(crate) mod export;
 pub(crate) mod lifecycle;

@@ -9,12 +9,14 @@ use state::ledger::MovementKind;
 use state::limits::{NAME_LEN_MAX, REQUEST_MOVEMENTS_MAX};
 use state::{Data, MovementOutcome};
 
-use crate::http::extract::{Json, RequestBody};
+use super::checks::MovementChecks;
+use crate::http::extract::{Json, Query, RequestBody};
 use crate::{AdminApi, Problem, orders};
 use base::clock;
 use connectors::key;
 use model::movements::{
-    MovementInput, MovementResult, MovementResults, MovementStatus, MovementsRequest,
+    MovementInput, MovementResult, MovementResults, MovementStatus, MovementsQuery,
+    MovementsRequest,
 };
 
 /// The reason for movements that were refused only because another one was.
@@ -25,12 +27,13 @@ const OTHERS: &str = "another movement of the request was refused";
 /// With an `Idempotency-Key`, the whole first answer is repeated for 24 hours.
 #[utoipa::path(post, path = "/v1/movements", operation_id = "book_movements",
     tag = "stock", request_body = MovementsRequest,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    params(MovementsQuery, ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
     responses((status = 200, body = MovementResults), (status = 400, body = Problem),
         (status = 409, description = "atomic, and one was refused", body = MovementResults),
-        (status = 422, description = "the key was used with another body", body = Problem)))]
+        (status = 422, description = "the key was used with another body; or `implausible`, with `unless_large`", body = Problem)))]
 pub(crate) async fn post(
     State(admin): State<AdminApi>,
+    Query(MovementsQuery { unless_large }): Query<MovementsQuery>,
     headers: HeaderMap,
     body: RequestBody,
 ) -> Result<Response, Problem> {
@@ -47,12 +50,20 @@ pub(crate) async fn post(
     let mut movements = Vec::with_capacity(ids.len());
     // The SKU and the location of each count.
     let mut counts = Vec::with_capacity(ids.len());
+    let (mut checks, mut notes) =
+        (MovementChecks::new(&admin, &request.movements).await?, Vec::new());
     for asked in request.movements {
-        let checked = check(asked, &main, admin.read().state().data());
+        let replica = admin.read();
+        let data = replica.state().data();
+        let mut checked = check(asked, &main, data);
+        notes.push(checked.as_mut().ok().and_then(|movement| checks.check(data, movement)));
         let count = checked.as_ref().ok().filter(|checked| checked.count.is_some());
         counts.push(count.map(|count| (count.sku.clone(), count.location.clone())));
         wrong.push(checked.as_ref().err().cloned());
         movements.extend(checked);
+    }
+    if unless_large && !checks.doubts.is_empty() {
+        return Err(Problem::implausible(&checks.doubts));
     }
     let atomic = request.atomic;
     if atomic && movements.len() < ids.len() {
@@ -73,13 +84,14 @@ pub(crate) async fn post(
     let mut results: Vec<_> =
         ids.into_iter().zip(outcomes).map(|(id, outcome)| result(id, outcome)).collect();
     let mut budget = orders::COUNTED_TOGETHER_MAX;
-    for (result, count) in results.iter_mut().zip(counts) {
+    for ((result, count), note) in results.iter_mut().zip(counts).zip(notes) {
         if let Some((sku, location)) = count.filter(|_| result.outcome == MovementStatus::Applied) {
             result.open_orders =
                 orders::counted(admin.read().state(), &sku, &location, &mut budget);
             result.warning =
                 super::location_kinds::count_warning(admin.read().state().data(), &location);
         }
+        result.warning = result.warning.take().or(note);
     }
     Ok((status, Json(MovementResults { results, index })).into_response())
 }

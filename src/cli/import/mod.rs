@@ -135,6 +135,12 @@ pub(super) struct ReceiptArgs {
     /// Also take a scanner's list: no header, and in each line a SKU or a barcode, with a quantity or for one unit.
     #[arg(long, num_args = 0..=1, default_missing_value = "arrived", value_parser = one_of::<ReceiptUnits>())]
     list: Option<OpenEnum<ReceiptUnits>>,
+    /// Who sends the goods of this purchase order.
+    #[arg(long)]
+    supplier: Option<String>,
+    /// The day on which they are due, such as 2027-01-31.
+    #[arg(long)]
+    due: Option<String>,
 }
 
 /// This computer's time zone: its name, or else its offset.
@@ -432,6 +438,8 @@ pub(super) async fn receipt(
         receive;
     let options = ReceiptQuery {
         list: receipt.list.clone(),
+        supplier: receipt.supplier.clone(),
+        due: receipt.due.clone(),
         reference: reference.clone().unwrap_or_default(),
         delivery: receipt.delivery.clone(),
         replace: receipt.replace,

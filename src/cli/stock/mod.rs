@@ -1,26 +1,28 @@
 //! `stockraft stock …`
 
 pub(crate) mod export;
+mod incoming;
 pub(crate) mod locations;
 pub(crate) mod reorder;
 pub(crate) mod reservation;
 pub(crate) mod sku;
 
 use clap::{Args, Subcommand};
+use hyper::StatusCode;
 
-use super::ask::{ask, ask_all, ask_at_most, show_all};
+use super::ask::{ask, ask_all, ask_at_most, client, show_all};
 use super::import::{FileArgs, LocationArgs, ReceiptArgs};
 use super::output::{Rows, cell, headings, show, table};
 use super::{CommandError, NodeAddress, import, one_of};
 use crate::cli::import::change::Consent;
 use base::terminal::say_error;
-use client::{Answer, ApiCall};
+use client::{Answer, ApiCall, ClientError};
 use model::OpenEnum;
 use model::changes::{ReceiptDetails, ReceiptSummary};
 use model::explain::{At, ExplainQuery, Explained};
 use model::movements::{
     MovementDetails, MovementInput, MovementResult, MovementResults, MovementStatus, MovementType,
-    MovementsRequest,
+    MovementsQuery, MovementsRequest,
 };
 use model::stock::{
     Consistency, DaysQuery, Locations, PreorderQueue, Shortfall, SkuFilters, StockCondition,
@@ -92,6 +94,11 @@ pub(super) enum StockCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
+    /// Lists the purchase orders and transfers that are on their way, or receives all goods of one.
+    #[command(
+        after_help = "Example:\n  stockraft stock incoming\n  stockraft stock incoming --arrived PO-101"
+    )]
+    Incoming(incoming::IncomingArgs),
     /// Corrects the stock on hand, up or down.
     #[command(
         after_help = "Example:\n  stockraft stock adjust MUG-01 -2 --reason broken",
@@ -325,6 +332,7 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
             by_day(&target, &sku, days, time_zone).await?;
         }
         StockCommand::Reorder(args) => reorder::run(args).await?,
+        StockCommand::Incoming(args) => incoming::run(args).await?,
         StockCommand::Locations(args) => locations::run(args).await?,
         StockCommand::Receive(args) => Box::pin(receive(*args)).await?,
         StockCommand::Receipt { reference: None, target } => {
@@ -415,6 +423,23 @@ async fn warn_of_unknown_location(target: &NodeAddress, location: &String) {
     }
 }
 
+/// Sends movements, and warns if they are implausible. It never asks, because scripts use these commands in terminals too.
+async fn send_checked(
+    target: &NodeAddress,
+    call: ApiCall,
+) -> Result<Answer<MovementResults>, CommandError> {
+    let client = client(target)?;
+    match client.fetch_json(&call.clone().query(&MovementsQuery { unless_large: true })).await {
+        Err(ClientError::Refused { status: StatusCode::UNPROCESSABLE_ENTITY, detail, .. }) => {
+            say_error(&format!("check this: {}", cell(&detail)))
+        }
+        // A node of release 0.3 refuses the parameter.
+        Err(ClientError::Refused { status: StatusCode::BAD_REQUEST, .. }) => {}
+        answer => return Ok(client.answer(answer?)?),
+    }
+    ask(target, call).await
+}
+
 /// Books one movement.
 async fn book(target: &NodeAddress, movement: MovementInput) -> Result<(), CommandError> {
     if let Some(location) = &movement.location {
@@ -423,7 +448,7 @@ async fn book(target: &NodeAddress, movement: MovementInput) -> Result<(), Comma
     let (id, sku) = (movement.id.clone(), movement.sku.clone());
     let request = MovementsRequest { movements: vec![movement], atomic: false };
     let call = ApiCall::post(&["v1", "movements"]).body(&request);
-    let answer = ask::<MovementResults>(target, call).await?;
+    let answer = send_checked(target, call).await?;
     let Some(MovementResult { outcome, why, open_orders, warning, .. }) = answer.results.first()
     else {
         let why =

@@ -10,6 +10,7 @@
 // | data-draft="NAME" on a form | its input outlasts a reload, until its action has succeeded |
 // | data-scan="ID" on a field | Enter adds its text as a line to the textarea with that id |
 // | data-times="ID" on a field | it gets the time at which each line of the textarea with that id was written |
+// | data-all="ID" on a checkbox | it selects all rows of the form with that id |
 // | data-start on a form | it is sent when the page opens, for a preview that takes long. It is not refreshed |
 // | <time datetime> | written in the browser's zone and language |
 "use strict";
@@ -43,6 +44,7 @@ function parse(html) {
 
 // A form keeps its hidden fields too, so that the server learns which numbers the person saw.
 function isInUse(node) {
+  if (node.matches?.(".pick > input")) return true;
   if (node.tagName !== "FORM") return false;
   const isTyping = node.contains(document.activeElement) && document.activeElement.matches("input, select, textarea");
   return isTyping || node.matches("[data-changed], [data-start], [aria-busy]");
@@ -334,6 +336,7 @@ function sendByItself(form) {
 }
 
 document.addEventListener("input", ({ target }) => {
+  if (target.dataset.all) all(`[form="${target.dataset.all}"]`).forEach((box) => (box.checked = target.checked));
   const form = target.form;
   if (!form || "signIn" in form.dataset) return;
   inputs += 1;
@@ -383,7 +386,7 @@ document.addEventListener("keydown", (event) => {
   }
 });
 
-document.addEventListener("focusin", ({ target }) => target.matches(".cell > input, input[readonly]") && target.select());
+document.addEventListener("focusin", ({ target }) => target.matches(".cell > input, .grid input, input[readonly]") && target.select());
 document.addEventListener("click", ({ target }) => target.closest("[data-dismiss]")?.closest(".message").remove());
 
 // The start

@@ -45,6 +45,8 @@ struct ImportForm {
     reference: String,
     /// True if the goods are ordered, and have not arrived.
     ordered: bool,
+    supplier: Option<String>,
+    due: Option<String>,
     /// The name of a further delivery, or [`TOTALS`].
     delivery: Option<String>,
     new_skus: bool,
@@ -129,6 +131,9 @@ async fn offered_locations(
     fits: fn(&LocationRole) -> bool,
 ) -> Result<Vec<String>, Refusal> {
     let mut all = visit.fetch::<Locations>(ApiCall::get(&["v1", "locations"])).await?.locations;
+    if all.is_empty() {
+        all.push("main".into());
+    }
     let unsold = super::attention::locations(visit).await?;
     let shops = super::channels::all(visit).await?.into_iter();
     let sold = shops.flat_map(|shop| {
@@ -242,6 +247,8 @@ impl ImportForm {
                 delivery: self.delivery.clone().filter(|name| name != TOTALS),
                 replace: self.delivery.as_deref() == Some(TOTALS),
                 new_skus: self.new_skus,
+                supplier: self.supplier.clone(),
+                due: self.due.clone(),
                 list: Some(
                     if self.ordered { ReceiptUnits::Expected } else { ReceiptUnits::Arrived }
                         .into(),

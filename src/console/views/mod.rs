@@ -23,6 +23,7 @@ mod count;
 mod files;
 mod orders;
 mod people;
+mod purchase;
 mod receive;
 mod reorder;
 mod rules;

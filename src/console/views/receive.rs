@@ -3,15 +3,16 @@
 use askama::Template;
 use serde::Deserialize;
 
-use super::{Route, files};
+use super::{Route, changes, files};
 use crate::filters;
-use crate::reply::{self, Outcome};
+use crate::reply::{self, Done, Outcome};
 use crate::visit::Visit;
 use client::ApiCall;
-use model::changes::{ReceiptDetails, ReceiptSummary};
+use model::changes::{ArrivalQuery, Imported, IncomingGoods, ReceiptDetails, ReceiptSummary};
 use model::page::{ListPage, Paging};
 
-pub(super) const ROUTES: &[Route] = routes![page "receive" => page];
+pub(super) const ROUTES: &[Route] =
+    routes![page "receive" => page, action "receive/all" => all_arrived];
 
 const ORDERS: usize = 15;
 
@@ -20,6 +21,9 @@ struct Wanted {
     #[serde(default)]
     reference: String,
     older: Option<String>,
+    /// The cursor of the incoming goods.
+    after: Option<String>,
+    location: Option<String>,
 }
 
 #[derive(Template)]
@@ -30,17 +34,35 @@ struct ReceivePage<'a> {
     reference: String,
     order: Option<ReceiptDetails>,
     orders: ListPage<ReceiptSummary>,
+    incoming: ListPage<IncomingGoods>,
 }
 
 async fn page(visit: &Visit) -> Outcome {
-    let Wanted { reference, older } = visit.input()?;
+    let Wanted { reference, older, after, .. } = visit.input()?;
     let paging = Paging { limit: Some(ORDERS), cursor: older };
+    let incoming = Paging { limit: Some(ORDERS), cursor: after };
     let page = ReceivePage {
         visit,
         locations: files::locations(visit).await?,
         order: visit.find(ApiCall::get(&["v1", "receipts", &reference])).await?,
         orders: visit.fetch(ApiCall::get(&["v1", "receipts"]).query(&paging)).await?,
+        incoming: visit.fetch(ApiCall::get(&["v1", "incoming"]).query(&incoming)).await?,
         reference,
     };
     reply::page("Receive", &page)
+}
+
+impl ReceivePage<'_> {
+    fn is_open(order: &ReceiptDetails) -> bool {
+        order.lines.iter().any(|line| line.open > Some(0))
+    }
+}
+
+async fn all_arrived(visit: &Visit) -> Outcome {
+    let Wanted { reference, location, .. } = visit.input()?;
+    let call =
+        ApiCall::post(&["v1", "incoming", "arrived"]).query(&ArrivalQuery { reference, location });
+    let Imported { change, preview, .. } = visit.fetch(call).await?;
+    let units = filters::counted(preview.map_or(0, |preview| preview.units_up), "unit");
+    Ok(changes::undoable(Done::new(format!("Received: {units}.")), change).into())
 }

@@ -12,8 +12,12 @@ use client::ApiCall;
 use model::page::ListPage;
 use model::reorder::{DAYS_DEFAULT, ReorderExportQuery, ReorderLine, ReorderQuery};
 
-pub(super) const ROUTES: &[Route] =
-    routes![page "reorder" => list, page "reorder/export" => export];
+pub(super) const ROUTES: &[Route] = routes![
+    page "reorder" => list,
+    page "reorder/export" => export,
+    page "reorder/purchase" => super::purchase::page,
+    action "reorder/purchase" => super::purchase::create,
+];
 
 #[derive(Deserialize)]
 struct Input {

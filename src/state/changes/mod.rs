@@ -55,7 +55,7 @@ pub use feeds::{
 pub use listings::SkuListings;
 pub use live::{FormerQuantity, QuantityMeaning};
 use receipts::SingleReceipts;
-pub use receipts::{Arrival, Receipt, ReceiptLine, ReceivedLine};
+pub use receipts::{Arrival, PurchaseTerms, Receipt, ReceiptLine, ReceivedLine};
 pub use skus::SkuRow;
 use undo::{UndoRow, WAITING};
 
@@ -165,6 +165,9 @@ pub struct ChangeHeader {
     pub new_skus: u64,
     /// Why it is large, if it is.
     pub large: Option<String>,
+    /// For a receipt: the terms of its purchase order, also those from earlier files.
+    #[serde(with = "formats::since_4")]
+    pub terms: PurchaseTerms,
 }
 
 /// A change that was begun.

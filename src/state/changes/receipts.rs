@@ -27,6 +27,15 @@ const SINGLE: &str = "without a file";
 /// The delivery of the units that an ERP has received beyond those of files.
 const IN_ERP: &str = "received in the ERP";
 
+/// What a purchase order says besides its lines.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PurchaseTerms {
+    /// Who sends the goods.
+    pub supplier: Option<String>,
+    /// The day on which they are due, as `2027-01-31`.
+    pub due: Option<String>,
+}
+
 /// The goods of one reference.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Receipt {

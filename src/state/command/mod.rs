@@ -382,6 +382,9 @@ pub enum ApiRequest {
     /// Changes the people who sign in.
     #[serde(rename = "since 4: People")]
     People(crate::people::PeopleRequest),
+    /// Takes goods back from an order.
+    #[serde(rename = "since 4: Return")]
+    Return(crate::order::OrderPlace, crate::stock::returns::ReturnedGoods),
 }
 
 /// An order that a person closes.

@@ -39,6 +39,7 @@ use crate::stock::Stock;
 use crate::stock::escrow::Quotas;
 use crate::stock::kits::Kits;
 use crate::stock::reservation::Reservation;
+use crate::stock::returns::SaleReturns;
 use crate::sync::checkout::Checkout;
 use crate::sync::drift::Drifts;
 use crate::sync::held::ChannelHold;
@@ -139,6 +140,9 @@ pub struct Data {
     /// The last checkout of each order, by channel and by the channel's id of the order.
     #[serde(with = "formats::since_4")]
     pub checkouts: Expiring<(Id, Id), Checkout>,
+    /// The returns that people have taken, by channel and by the channel's id of the order.
+    #[serde(with = "formats::since_4")]
+    pub returns: Expiring<(Id, Id), SaleReturns>,
     /// The results of audits.
     #[serde(with = "formats::since_4")]
     pub audits: Audits,
@@ -288,6 +292,11 @@ impl Data {
             self.checkouts.entries().buckets().filter(|(.., all)| !all.is_empty())
         {
             visitor.bucket("checkouts", n, writes, &entries);
+        }
+        for (n, writes, entries) in
+            self.returns.entries().buckets().filter(|(.., all)| !all.is_empty())
+        {
+            visitor.bucket("returns", n, writes, &entries);
         }
         if self.connections != Connections::default() {
             visitor.part("connections", &self.connections);

@@ -452,6 +452,7 @@ impl State {
         let changed: Vec<_> = work.touched.keys().cloned().collect();
         self.follow_catalogues(work, &changed);
         self.work_off_named(work);
+        self.match_restocks(work);
         let changed: Vec<_> = work.touched.keys().cloned().collect();
         for sku in &changed {
             self.cover_committed(work, sku);
@@ -540,6 +541,7 @@ impl State {
         self.expire_holds(work);
         self.expire_unpaid(work);
         self.data.checkouts.expire(now, |known| known.kept_until);
+        self.data.returns.expire(now, |known| known.kept_until);
         self.expire_waits(work);
         self.retry_failed(work);
         self.end_closures(work);

@@ -103,6 +103,7 @@ impl State {
             LimitUse::new("undo_bytes", data.changes.bytes, limits::UNDO_BYTES_MAX),
             of("notices", data.notices.entries().len(), limits::NOTICES_MAX),
             of("unmapped_lines", data.names.waiters, limits::WAITING_MAX),
+            of("returned_orders", data.returns.entries().len(), limits::RETURNED_ORDERS_MAX),
             of("checkouts", data.checkouts.entries().len(), limits::CHECKOUTS_MAX),
             of("orders_to_fetch", data.reloads.len(), limits::RELOADS_MAX),
             of("listings_to_fetch", data.catalogues.wanted.len(), limits::WANTED_LISTINGS_MAX),

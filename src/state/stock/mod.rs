@@ -5,6 +5,7 @@
 //! | `booking` | writes movements to the ledger, and notes them at the listings |
 //! | `on_hand` | places counts, late reports and corrections in time |
 //! | `request` | checks and applies API requests |
+//! | `returns` | goods that a person takes back from an order |
 //! | `reservation`, `escrow` | reservations; quotas from which a node reserves by itself |
 //! | `kits`, `preorders` | SKUs that consist of others; selling ahead of stock |
 //! | `sold_kits` | the components of kits that were sold without an order |
@@ -16,6 +17,7 @@ mod on_hand;
 pub(crate) mod preorders;
 pub(crate) mod request;
 pub mod reservation;
+pub mod returns;
 mod sold_kits;
 
 use serde::{Deserialize, Serialize};

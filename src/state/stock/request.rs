@@ -60,6 +60,9 @@ impl State {
                 }
             }
             ApiRequest::Letters(letters) => self.letters(work, letters),
+            ApiRequest::Return(order, goods) => {
+                AnsweredRequest::Changed(self.take_return(work, &order, goods))
+            }
             ApiRequest::CloseOrder(asked) => {
                 AnsweredRequest::Changed(self.close_order(work, &asked))
             }

@@ -13,13 +13,17 @@ use client::ApiCall;
 use model::channels::ChannelDetails;
 use model::orders::{
     ClosingOutcome, OrderClosing, OrderDetails, OrderFilters, OrderSort, OrderStatus, OrderSummary,
-    OrderWay,
+    OrderWay, ReturnDetails, ReturnRequest,
 };
 use model::page::{ListPage, PAGE_MAX, Paging};
 use model::{Named as _, OpenEnum};
 
-pub(super) const ROUTES: &[Route] =
-    routes![page "orders" => list, page "orders/order" => order, action "orders/close" => close];
+pub(super) const ROUTES: &[Route] = routes![
+    page "orders" => list,
+    page "orders/order" => order,
+    action "orders/close" => close,
+    action "orders/return" => take_return,
+];
 
 /// Orders on one page.
 const PAGE_ORDERS: usize = 50;
@@ -128,7 +132,9 @@ struct OrderPage<'a> {
     order: &'a OrderSummary,
     details: OrderDetails,
     steps: Vec<way::Step>,
-    may_write: bool,
+    /// The SKUs of which units were shipped.
+    returns: Vec<ReturnDetails>,
+    visit: &'a Visit,
 }
 
 async fn order(visit: &Visit) -> Outcome {
@@ -137,9 +143,12 @@ async fn order(visit: &Visit) -> Outcome {
         visit.fetch(ApiCall::get(&["v1", "orders", &channel, &order, "way"])).await?;
     let order = &way.summary;
     let details = visit.fetch(ApiCall::get(&["v1", "orders", &channel, &order.order])).await?;
-    let (steps, may_write) = (way::steps(&way), visit.may_write());
+    let call = ApiCall::get(&["v1", "orders", &channel, &order.order, "returns"]);
+    let (steps, all) =
+        (way::steps(&way), visit.fetch::<ListPage<ReturnDetails>>(call).await?.items);
+    let returns = all.into_iter().filter(|of| of.shipped > 0).take(LINES_MAX).collect();
     let title = format!("Order {}", isolated(&number(order)));
-    reply::page(title, &OrderPage { way: &way, order, details, steps, may_write })
+    reply::page(title, &OrderPage { way: &way, order, details, steps, returns, visit })
 }
 
 #[derive(Deserialize)]
@@ -154,4 +163,20 @@ async fn close(visit: &Visit) -> Outcome {
     let call = ApiCall::post(&["v1", "orders", &channel, &order, "close"]);
     let closed = visit.fetch(call.body(&OrderClosing { outcome })).await?;
     Ok(Done::new(format!("Order {} is closed.", isolated(&number(&closed)))).into())
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ReturnInput {
+    sku: String,
+    sellable: u32,
+    damaged: u32,
+}
+
+async fn take_return(visit: &Visit) -> Outcome {
+    let (OrderInput { channel, order }, ReturnInput { sku, sellable, damaged }) =
+        (visit.input()?, visit.input()?);
+    let call = ApiCall::post(&["v1", "orders", &channel, &order, "returns"]);
+    visit.call(call.body(&ReturnRequest { sku, sellable, damaged })).await?;
+    Ok(Done::new(format!("Returned: {sellable} sellable, {damaged} damaged.")).into())
 }

@@ -6,6 +6,7 @@
 use axum::http::StatusCode;
 use serde::Deserialize;
 
+use super::movements::{OnHand, record};
 use crate::filters::{address, counted, grouped, isolated, sentence};
 use crate::reply::{Done, Outcome, Refusal};
 use crate::visit::{Visit, whole};
@@ -19,16 +20,16 @@ use model::stock::{Consistency, Locations, StockDetails, StockQuery};
 /// How often a count is sent while sales come between its reading and its booking.
 const COUNT_TRIES: u32 = 3;
 
-fn page_of(sku: &str) -> String {
+pub(super) fn page_of(sku: &str) -> String {
     address("stock/sku", &[("sku", sku)])
 }
 
-fn conflict(text: String) -> Refusal {
+pub(super) fn conflict(text: String) -> Refusal {
     Refusal::with(StatusCode::CONFLICT, text)
 }
 
 /// A SKU with all that any node has booked until now.
-async fn current(visit: &Visit, sku: &str) -> Result<StockDetails, Refusal> {
+pub(super) async fn current(visit: &Visit, sku: &str) -> Result<StockDetails, Refusal> {
     let query = StockQuery { consistency: Consistency::Linearizable, at: None };
     visit.fetch(ApiCall::get(&["v1", "stock", sku]).query(&query)).await
 }
@@ -55,34 +56,37 @@ struct Correction {
     reason: String,
 }
 
-/// Sets the units on hand. It is a count of a reading, so a repetition adds nothing.
+/// Sets the units on hand, or changes them by a difference.
 pub(super) async fn correct(visit: &Visit) -> Outcome {
     let Correction { sku, location, from, to, reason } = visit.input()?;
-    let (units, reason, name) = (whole("On hand", &to)?, reason.trim(), isolated(&sku));
-    if to.trim().starts_with(['+', '-', '−']) {
-        return Err(Refusal::new("On hand: write all units that are there, not the difference."));
-    } else if reason.is_empty() {
+    let (typed, reason, name) = (OnHand::read("On hand", &to)?, reason.trim(), isolated(&sku));
+    if reason.is_empty() {
         return Err(Refusal::new("Give a reason, so that the history explains the correction."));
     }
     let usual: Locations = visit.fetch(ApiCall::get(&["v1", "locations"])).await?;
     let location = location.or(usual.locations.into_iter().next()).unwrap_or_else(|| "main".into());
-    let setting = |from: i64, to: i64, reason: &str| {
-        let (from, to) = (from.to_string(), to.to_string());
+    let setting = |from: i64, to: &str, reason: &str| {
+        let place = [("sku", sku.as_str()), ("location", &location)];
         address(
             "stock/correct",
-            &[
-                ("sku", &sku),
-                ("location", &location),
-                ("from", &from),
-                ("to", &to),
-                ("reason", reason),
-            ],
+            &[&place[..], &[("from", &from.to_string()), ("to", to), ("reason", reason)]].concat(),
         )
     };
-    let mut refused = String::new();
+    let undo = |from: i64, to: &str| setting(from, to, "Undo of a correction") + "&sure=true";
+    let units = match typed {
+        OnHand::Counted(units) => units,
+        OnHand::Changed(more) => {
+            record(visit, vec![typed.adjustment(&current(visit, &sku).await?, &location, reason)])
+                .await??;
+            let now = current(visit, &sku).await?.at(&location).on_hand;
+            let done = Done::new(format!("{name} has {} on hand now ({more:+}).", grouped(now)));
+            return Ok(done.undo(undo(now, &format!("{:+}", -more))).into());
+        }
+    };
+    let mut refused = Refusal::new("");
     for _ in 0..COUNT_TRIES {
         let stock = current(visit, &sku).await?;
-        let now = stock.locations.get(&location).map_or(0, |level| level.on_hand);
+        let now = stock.at(&location).on_hand;
         let done = Done::new(format!(
             "{name} has {} on hand now. It had {}.",
             grouped(units),
@@ -96,31 +100,26 @@ pub(super) async fn correct(visit: &Visit) -> Outcome {
                 grouped(from),
                 grouped(now)
             );
-            return Err(conflict(why).offer(
-                format!("Set it to {} anyway", grouped(units)),
-                setting(now, units, reason),
-            ));
+            return Err(conflict(why)
+                .offer(format!("Set it to {} anyway", grouped(units)), setting(now, &to, reason)));
         }
-        let count = MovementInput {
-            sku: stock.sku,
-            count: Some(units),
-            as_of: Some(stock.as_of.index),
-            location: Some(location.clone()),
-            reason: Some(reason.into()),
-            ..MovementInput::default()
-        };
-        match adjust(visit, count).await? {
+        match record(visit, vec![typed.adjustment(&stock, &location, reason)]).await? {
             Ok(()) if from < 0 || from == units => return Ok(done.into()),
-            Ok(()) => return Ok(done.undo(setting(units, from, "Undo of a correction")).into()),
+            Ok(()) => return Ok(done.undo(undo(units, &from.to_string())).into()),
             Err(why) => refused = why,
         }
     }
-    Err(Refusal::new(sentence(&refused)))
+    Err(refused)
 }
 
 /// The quantity at which a SKU is low, as its field shows it.
 pub(super) fn low_at(definition: &SkuDefinition) -> String {
     definition.low_at.filter(|units| *units >= 0).map(|units| units.to_string()).unwrap_or_default()
+}
+
+/// The opposite of [`low_at`].
+pub(super) fn read_low_at(text: &str) -> Result<i64, Refusal> {
+    if text.trim().is_empty() { Ok(-1) } else { whole("Reorder point", text) }
 }
 
 #[derive(Default, Deserialize)]
@@ -155,7 +154,7 @@ pub(super) async fn describe(visit: &Visit) -> Outcome {
             Err(conflict(why).offer("Save mine anyway", visit.again("overwrite")))
         }
     };
-    let low = changed("“Low at”", &form.low_at, &form.was_low_at, &low_at(&known))?;
+    let low = changed("the reorder point", &form.low_at, &form.was_low_at, &low_at(&known))?;
     let wanted = SkuDefinition {
         name: changed("the name", &form.name, &form.was_name, &known.name.unwrap_or_default())?,
         barcode: changed(
@@ -164,9 +163,7 @@ pub(super) async fn describe(visit: &Visit) -> Outcome {
             &form.was_barcode,
             &known.barcode.unwrap_or_default(),
         )?,
-        low_at: low
-            .map(|low| if low.is_empty() { Ok(-1) } else { whole("Low at", &low) })
-            .transpose()?,
+        low_at: low.as_deref().map(read_low_at).transpose()?,
         ..SkuDefinition::default()
     };
     visit.call(ApiCall::put(&["v1", "skus", &sku]).body(&wanted)).await?;

@@ -1,11 +1,16 @@
 //! The home page: all SKUs, with a search and filters. `sku` is the page of one, and `edit` has the actions of both.
-//! `locations` is the page of the locations.
+//! `new`, `selected` and `locations` are further pages, and `movements` records what is typed on them.
 
 mod chart;
 mod edit;
 pub(super) mod locations;
+mod movements;
+mod new;
+mod selected;
 mod shown;
 mod sku;
+
+use std::collections::BTreeSet;
 
 use askama::Template;
 use serde::Deserialize;
@@ -23,6 +28,12 @@ pub(super) const ROUTES: &[Route] = routes![
     page "stock/sku" => sku::page,
     page "stock/export" => export,
     page "stock/locations" => locations::page,
+    page "stock/new" => new::page,
+    page "stock/edit" => selected::edit_page,
+    page "stock/transfer" => selected::transfer_page,
+    action "stock/new" => new::add,
+    action "stock/edit" => selected::edit,
+    action "stock/transfer" => selected::transfer,
     action "stock/locations/kind" => locations::set_kind,
     action "stock/correct" => edit::correct,
     action "stock/describe" => edit::describe,
@@ -51,6 +62,7 @@ const FILTERS: [(&str, &str); 6] = [
 struct Wanted {
     search: String,
     filter: String,
+    location: String,
     sort: String,
     after: String,
 }
@@ -60,7 +72,13 @@ impl Wanted {
         let search = self.search.as_str();
         address(
             "stock",
-            &[("search", search), ("filter", filter), ("sort", sort), ("after", after)],
+            &[
+                ("search", search),
+                ("location", &self.location),
+                ("filter", filter),
+                ("sort", sort),
+                ("after", after),
+            ],
         )
     }
 
@@ -84,6 +102,7 @@ struct StockPage<'a> {
     visit: &'a Visit,
     wanted: Wanted,
     shops: Vec<String>,
+    locations: BTreeSet<String>,
     skus: ListPage<StockDetails>,
 }
 
@@ -93,6 +112,7 @@ async fn list(visit: &Visit) -> Outcome {
     let archived = wanted.filter == "archived";
     let filters = SkuFilters {
         search: given(&wanted.search),
+        location: Some(wanted.location.clone()).filter(|at| !at.is_empty()),
         only: given(&wanted.filter).filter(|_| !archived).as_deref().map(Into::into),
         sort: given(&wanted.sort).or(Some(USUAL_ORDER.into())),
         cursor: Some(wanted.after.clone()).filter(|after| !after.is_empty()),
@@ -100,10 +120,21 @@ async fn list(visit: &Visit) -> Outcome {
         archived,
         ..SkuFilters::default()
     };
-    let skus = visit.fetch(ApiCall::get(&["v1", "stock"]).query(&filters)).await?;
+    let mut skus: ListPage<StockDetails> =
+        visit.fetch(ApiCall::get(&["v1", "stock"]).query(&filters)).await?;
+    let named = locations::all(visit, true).await?.into_iter().map(|of| of.location);
+    let stocked = skus.items.iter().flat_map(|stock| stock.locations.keys());
+    let locations = named.chain(stocked.chain(&filters.location).cloned()).collect();
+    if let Some(location) = &filters.location {
+        for stock in &mut skus.items {
+            (stock.total, stock.sellable) = (stock.at(location), None);
+            stock.locations.retain(|at, _| at == location);
+            stock.location_kinds.retain(|at, _| at == location);
+        }
+    }
     let shops =
         channels::all(visit).await?.into_iter().map(|shop| shop.name).take(SHOPS_MAX).collect();
-    reply::page("Stock", &StockPage { visit, wanted, shops, skus })
+    reply::page("Stock", &StockPage { visit, wanted, shops, locations, skus })
 }
 
 async fn export(visit: &Visit) -> Outcome {

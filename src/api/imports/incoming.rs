@@ -1,0 +1,189 @@
+//! `/v1/incoming`: the goods of purchase orders and transfers that are on their way, their terms and their destinations.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use axum::extract::State;
+use axum::http::HeaderMap;
+use sheets::{Hint, Reading};
+use state::changes::{ChangeKind, PurchaseTerms, Receipt, ReceivedLine};
+use state::limits::NAME_LEN_MAX;
+use state::{Data, Id};
+
+use super::pieces::{Lined, Plan, PlannedRows};
+use super::receipt::known_as;
+use super::run::Import;
+use crate::http::extract::{Json, Query};
+use crate::http::view;
+use crate::{AdminApi, Problem, changes};
+use model::changes::{ArrivalQuery, ImportQuery, Imported, IncomingGoods, ReceiptQuery};
+use model::page::{ListPage, Paging};
+
+/// The terms of a purchase order, from its last file that is not undone.
+pub(super) fn terms(data: &Data, reference: &str) -> PurchaseTerms {
+    let standing = data.changes.known().values().filter(|change| change.undo.is_none());
+    let last = standing
+        .map(|change| &change.header)
+        .rfind(|of| of.kind == ChangeKind::Receipt && of.references == [reference]);
+    last.map(|header| header.terms.clone()).unwrap_or_default()
+}
+
+/// The terms after a further file.
+pub(super) fn new_terms(
+    data: &Data,
+    reference: &str,
+    asked: &ReceiptQuery,
+) -> Result<PurchaseTerms, Problem> {
+    let wrong = |why: &str| Problem::unprocessable("invalid", why);
+    let due = asked.due.as_deref().map(str::parse::<jiff::civil::Date>).transpose();
+    let due = due.map_err(|_| wrong("due: write a day, such as 2027-01-31"))?;
+    if asked.supplier.as_ref().is_some_and(|name| name.len() > NAME_LEN_MAX) {
+        return Err(wrong(&format!("supplier: at most {NAME_LEN_MAX} bytes")));
+    }
+    let known = terms(data, reference);
+    Ok(PurchaseTerms {
+        supplier: asked.supplier.clone().or(known.supplier),
+        due: due.map(|day| day.to_string()).or(known.due),
+    })
+}
+
+/// The locations for which the goods of a reference were ordered.
+pub(super) struct Destinations<'a> {
+    data: &'a Data,
+    reference: &'a str,
+    receipt: &'a Receipt,
+    /// The location of a SKU that was not ordered.
+    usual: &'a str,
+}
+
+impl<'a> Destinations<'a> {
+    pub(super) fn of(data: &'a Data, reference: &'a str, receipt: &'a Receipt) -> Self {
+        let ordered = receipt.lines.iter().filter(|(_, line)| line.expected.is_some());
+        let all: BTreeSet<&str> = ordered.map(|((_, location), _)| location.as_str()).collect();
+        let usual =
+            all.first().filter(|_| all.len() == 1).copied().unwrap_or(data.default_location());
+        Self { data, reference, receipt, usual }
+    }
+
+    /// The location of a row that names none.
+    pub(super) fn of_sku(&self, sku: &str, reading: &mut Reading) -> Result<String, String> {
+        let default = self.data.default_location();
+        let levels = self.data.stock.get(sku).into_iter().flat_map(|stock| stock.levels.iter());
+        let awaited = levels.filter(|(at, level)| {
+            let line = self.receipt.lines.get(&(sku.into(), at.to_string()));
+            level.incoming.contains_key(self.reference)
+                || line.is_some_and(|of| of.expected.is_some())
+        });
+        let awaited: Vec<Id> = awaited.map(|(at, _)| at).collect();
+        let location = match awaited.as_slice() {
+            [] => self.usual,
+            [only] => only,
+            several if several.iter().any(|at| at == default) => default,
+            several => {
+                reading.hints.insert(Hint::Location);
+                return Err(format!(
+                    "{sku:?} was ordered for {several:?}: say where it has arrived"
+                ));
+            }
+        };
+        if location != default || awaited.len() > 1 {
+            reading.assume(format!("goods that were ordered for {location:?} are received there"));
+        }
+        Ok(location.into())
+    }
+}
+
+/// Calls `each` with the SKU, the location, the reference and the units of all goods that a person can receive.
+fn for_each(data: &Data, mut each: impl FnMut(&Id, &Id, Id, i64)) {
+    for (sku, stock) in data.stock.iter() {
+        for (location, level) in stock.levels.iter() {
+            for (reference, units) in level.incoming {
+                if data.check_writable(&location).is_ok() {
+                    each(sku, &location, reference, units);
+                }
+            }
+        }
+    }
+}
+
+/// The purchase orders and transfers whose goods are on their way, by reference and location.
+#[utoipa::path(get, path = "/v1/incoming", operation_id = "list_incoming", tag = "changes", params(Paging),
+    responses((status = 200, body = ListPage<IncomingGoods>)))]
+pub(super) async fn list(
+    State(admin): State<AdminApi>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<ListPage<IncomingGoods>>, Problem> {
+    let after = paging.cursor.as_deref().map(serde_json::from_str::<(Id, Id)>).transpose();
+    let after = after.map_err(|_| view::no_cursor())?;
+    let page = admin.look(move |frozen, _| {
+        let mut sums: BTreeMap<(Id, Id), (u64, i64)> = BTreeMap::new();
+        for_each(&frozen.data, |_, location, reference, more| {
+            let (lines, units) = sums.entry((reference, location.clone())).or_default();
+            (*lines, *units) = (*lines + 1, units.saturating_add(more));
+        });
+        sums.retain(|key, _| Some(key) > after.as_ref());
+        let last = sums.keys().nth(paging.limit() - 1).filter(|_| sums.len() > paging.limit());
+        let next = last.and_then(|last| serde_json::to_string(last).ok());
+        let items =
+            sums.into_iter().take(paging.limit()).map(|((reference, at), (lines, units))| {
+                let PurchaseTerms { supplier, due } = terms(&frozen.data, &reference);
+                IncomingGoods {
+                    reference: reference.into(),
+                    location: at.into(),
+                    supplier,
+                    due,
+                    lines,
+                    units,
+                }
+            });
+        Ok(ListPage { items: items.collect(), next })
+    });
+    page.await.map(Json)
+}
+
+/// Receives all goods that are on their way under a reference, each at its location. That is a change, which can be undone.
+#[utoipa::path(post, path = "/v1/incoming/arrived", operation_id = "receive_incoming", tag = "changes",
+    params(ArrivalQuery, ImportQuery),
+    responses((status = 200, body = Imported), (status = 404, description = "Nothing is on its way", body = Problem),
+        (status = 409, description = "The ledger refuses a line, and nothing was booked", body = Problem)))]
+pub(super) async fn arrived(
+    State(admin): State<AdminApi>,
+    Query(asked): Query<ArrivalQuery>,
+    Query(query): Query<ImportQuery>,
+    headers: HeaderMap,
+) -> Result<Json<Imported>, Problem> {
+    let query = ImportQuery { name: query.name.or(Some(asked.reference.clone())), ..query };
+    let import = Import::without_file(&admin, query, changes::token(&headers)?).await?;
+    import.run(move |data| rest(data, &asked)).await.map(Json)
+}
+
+/// The plan that receives the open units. Two requests at once choose the same name for that delivery, so it counts once.
+fn rest(data: &Data, asked: &ArrivalQuery) -> Result<Plan, Problem> {
+    let open = |reference: &str| {
+        let mut rows = Vec::new();
+        for_each(data, |sku, location, under, units| {
+            if under == reference && asked.location.as_ref().is_none_or(|at| at == location) {
+                rows.push(ReceivedLine {
+                    sku: sku.to_string(),
+                    location: location.to_string(),
+                    expected: None,
+                    arrived: Some(units),
+                });
+            }
+        });
+        (!rows.is_empty()).then(|| (reference.to_string(), rows))
+    };
+    let found = open(&asked.reference).or_else(|| open(known_as(data, &asked.reference)));
+    let missing = || Problem::missing(format!("nothing is on its way under {:?}", asked.reference));
+    let (reference, rows) = found.ok_or_else(missing)?;
+    let receipt = data.receipt(&reference).unwrap_or_default();
+    let used: BTreeSet<&String> = receipt.lines.values().flat_map(|of| of.arrived.keys()).collect();
+    let mut names = (1..=used.len() + 1).map(|number| format!("all arrived {number}"));
+    let delivery = names.find(|name| !used.contains(name)).unwrap_or_default();
+    let digest = connectors::key(&cluster::codec::encode(&(&reference, &delivery, &rows)));
+    let lines = (1..).zip(rows).map(|(line, row)| Lined { line, row }).collect();
+    Ok(Plan {
+        terms: terms(data, &reference),
+        references: Vec::from_iter((!reference.is_empty()).then(|| reference.clone())),
+        ..Plan::new(PlannedRows::Receipt { reference, delivery, lines }, digest)
+    })
+}

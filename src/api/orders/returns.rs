@@ -1,0 +1,65 @@
+//! `/v1/orders/…/returns`: goods that a person takes back from an order.
+
+use axum::extract::State;
+use axum::http::HeaderMap;
+use state::command::ApiRequest;
+use state::command::reply::AnsweredRequest;
+use state::stock::returns::{ReturnTotals, ReturnedGoods};
+
+use super::timeline::named_order;
+use crate::http::extract::{Json, Path};
+use crate::{AdminApi, Problem};
+use model::orders::{ReturnDetails, ReturnRequest};
+use model::page::ListPage;
+
+/// The shipped and the returned units of each SKU of an order.
+#[utoipa::path(get, path = "/v1/orders/{channel}/{order}/returns", operation_id = "list_returns", tag = "deliveries",
+    params(("channel" = String, Path), ("order" = String, Path)), responses((status = 200, body = ListPage<ReturnDetails>)))]
+pub(super) async fn list(
+    State(admin): State<AdminApi>,
+    Path((channel, order)): Path<(String, String)>,
+) -> Result<Json<ListPage<ReturnDetails>>, Problem> {
+    let (place, order) = named_order(&admin, &channel, &order)?;
+    let replica = admin.read();
+    let data = replica.state().data();
+    let items = data.return_totals(&place, &order).into_iter().map(|(sku, totals)| {
+        let ReturnTotals { shipped, restocked, sellable, damaged } = totals;
+        ReturnDetails {
+            name: data.description(&sku).name,
+            sku,
+            shipped,
+            restocked,
+            sellable,
+            damaged,
+        }
+    });
+    Ok(Json(ListPage { items: items.collect(), next: None }))
+}
+
+/// Takes goods back from an order. If its channel restocks them too, earlier or later, they count once.
+#[utoipa::path(post, path = "/v1/orders/{channel}/{order}/returns", operation_id = "take_return", tag = "deliveries",
+    request_body = ReturnRequest,
+    params(("channel" = String, Path), ("order" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    responses((status = 200, body = ListPage<ReturnDetails>), (status = 422, description = "More than was shipped", body = Problem)))]
+pub(super) async fn take(
+    State(admin): State<AdminApi>,
+    Path((channel, order)): Path<(String, String)>,
+    headers: HeaderMap,
+    Json(asked): Json<ReturnRequest>,
+) -> Result<Json<ListPage<ReturnDetails>>, Problem> {
+    admin.barrier().await?;
+    let (place, _) = named_order(&admin, &channel, &order)?;
+    crate::stock::skus::check(&asked.sku, [])
+        .map_err(|why| Problem::unprocessable("too_long", why))?;
+    let content = serde_json::to_vec(&(&channel, &order, &asked)).unwrap_or_default();
+    let goods = ReturnedGoods {
+        sku: admin.sku(&asked.sku),
+        sellable: asked.sellable.into(),
+        damaged: asked.damaged.into(),
+    };
+    match admin.ask(&headers, &content, ApiRequest::Return(place, goods)).await?.1 {
+        AnsweredRequest::Changed(Err(why)) => Err(Problem::unprocessable("rejected", why)),
+        _ => list(State(admin), Path((channel, order))).await,
+    }
+}

@@ -1,0 +1,92 @@
+//! The checks of an import for single movements: misspelt locations, and implausible quantities.
+
+use std::collections::BTreeSet;
+
+use state::Data;
+use state::command::MovementRequest;
+use state::ledger::MovementKind;
+
+use super::locations;
+use crate::changes::preview::{HUGE_RISE, is_large_fall, is_large_rise};
+use crate::http::view::nearest;
+use crate::imports::names::spelt_like;
+use crate::{AdminApi, Problem};
+use base::text::grouped;
+use model::movements::MovementInput;
+
+/// The checks of one request.
+#[derive(Default)]
+pub(super) struct MovementChecks {
+    /// All locations, if the request names an unknown one. Finding them needs a pass over all SKUs.
+    known: Option<BTreeSet<String>>,
+    /// The reasons to ask a person.
+    pub(super) doubts: Vec<String>,
+}
+
+impl MovementChecks {
+    pub(super) async fn new(
+        admin: &AdminApi,
+        movements: &[MovementInput],
+    ) -> Result<Self, Problem> {
+        let mut unseen = BTreeSet::new();
+        for MovementInput { sku, location, to_location, .. } in movements {
+            let replica = admin.read();
+            let data = replica.state().data();
+            let is_unseen = |at: &&String| {
+                data.level(sku, at).is_none() && locations::named(data).all(|of| of != **at)
+            };
+            unseen.extend(location.iter().chain(to_location).filter(is_unseen).cloned());
+        }
+        if unseen.is_empty() {
+            return Ok(Self::default());
+        }
+        let known = admin.look(move |frozen, _| {
+            let mut stocked = frozen.data.stock.iter().flat_map(|(_, stock)| stock.levels.keys());
+            let are_known = stocked.any(|at| unseen.remove(at.as_str()) && unseen.is_empty());
+            Ok((!are_known).then(|| locations::known(&frozen.data)))
+        });
+        Ok(Self { known: known.await?, doubts: Vec::new() })
+    }
+
+    /// Notes the doubts about a movement, and gives its locations the ledger's spelling. Says so if that changes one.
+    pub(super) fn check(&mut self, data: &Data, movement: &mut MovementRequest) -> Option<String> {
+        let mut note = None;
+        for name in [&mut movement.location].into_iter().chain(&mut movement.to_location) {
+            let Some(known) = self.known.as_ref().filter(|known| !known.contains(name)) else {
+                continue;
+            };
+            if let Some(same) = spelt_like(known, name) {
+                note = Some(format!("the location {name:?} is {same:?}"));
+                name.clone_from(same);
+            } else {
+                let near = nearest(name, known.iter().map(String::as_str));
+                let near = near.map(|near| format!(" (is {near:?} meant?)")).unwrap_or_default();
+                self.doubts.push(format!("the location {name:?} is new{near}"));
+            }
+        }
+        // A repetition would be compared with its own result.
+        if data.booked.get(&movement.key).is_none() {
+            self.doubts.extend(implausible(data, movement));
+        }
+        note
+    }
+}
+
+fn implausible(data: &Data, movement: &MovementRequest) -> Option<String> {
+    let MovementRequest { kind, sku, location, quantity, count, .. } = movement;
+    let level = data.level(sku, location).unwrap_or_default();
+    if *kind == MovementKind::Transfer {
+        let available = level.available();
+        return (*quantity > available).then(|| {
+            format!("only {} of {sku:?} are available at {location:?}", grouped(available))
+        });
+    }
+    let before = level.on_hand;
+    let more = count.map_or(*quantity, |count| count.units.saturating_sub(before));
+    let after = before.saturating_add(more);
+    let is_large = more > HUGE_RISE
+        || is_large_rise(more, before)
+        || is_large_fall(more.saturating_neg(), before);
+    (kind.on_hand_sign() == Some(1) && (is_large || more < 0 && after < 0))
+        .then(|| format!("{sku:?} goes from {} to {} on hand", grouped(before), grouped(after)))
+}

@@ -1,0 +1,38 @@
+//! `stockraft stock incoming`
+
+use clap::Args;
+
+use crate::cli::ask::{ask, ask_all};
+use crate::cli::output::{show, table};
+use crate::cli::{CommandError, NodeAddress, import};
+use client::ApiCall;
+use model::changes::{ArrivalQuery, Imported, IncomingGoods};
+
+#[derive(Args)]
+pub(crate) struct IncomingArgs {
+    /// Receive all that is on its way under this reference. `stockraft change undo` takes that back.
+    #[arg(long, value_name = "REFERENCE")]
+    arrived: Option<String>,
+    /// Receive only the goods for this location.
+    #[arg(long, requires = "arrived")]
+    location: Option<String>,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+pub(super) async fn run(args: IncomingArgs) -> Result<(), CommandError> {
+    let IncomingArgs { arrived, location, target } = args;
+    if let Some(reference) = arrived {
+        let call = ApiCall::post(&["v1", "incoming", "arrived"])
+            .query(&ArrivalQuery { reference, location });
+        show(&target, &ask::<Imported>(&target, call).await?, |of| {
+            import::receipt_lines(&of.lines)
+        });
+    } else {
+        let all = ask_all::<IncomingGoods>(&target, ApiCall::get(&["v1", "incoming"])).await?;
+        show(&target, &all, |all| {
+            table!(&all.items, [reference, location, lines, units, due, supplier])
+        });
+    }
+    Ok(())
+}

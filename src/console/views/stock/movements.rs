@@ -1,0 +1,82 @@
+//! The movements that a person has typed.
+
+use crate::filters::sentence;
+use crate::reply::Refusal;
+use crate::visit::{Visit, whole};
+use client::ApiCall;
+use model::movements::{
+    MovementInput, MovementResults, MovementType, MovementsQuery, MovementsRequest,
+};
+use model::problem::RequestOption;
+use model::stock::StockDetails;
+
+/// The text of a field for the units on hand.
+#[derive(Clone, Copy)]
+pub(super) enum OnHand {
+    /// All units that are there.
+    Counted(i64),
+    /// A difference, such as `+3` or `-1`.
+    Changed(i64),
+}
+
+impl OnHand {
+    pub(super) fn read(label: &str, text: &str) -> Result<Self, Refusal> {
+        let text = text.trim();
+        let Some(rest) = text.strip_prefix(['+', '-', '−']) else {
+            return whole(label, text).map(Self::Counted);
+        };
+        match whole(label, rest)? {
+            ..=0 => Err(Refusal::new(format!("{label}: write a difference such as +3 or -1."))),
+            units => Ok(Self::Changed(if text.starts_with('+') { units } else { -units })),
+        }
+    }
+
+    /// The adjustment of a SKU that was just read.
+    pub(super) fn adjustment(
+        self,
+        stock: &StockDetails,
+        location: &str,
+        reason: &str,
+    ) -> MovementInput {
+        let (quantity, count) = match self {
+            Self::Changed(units) => (Some(units), None),
+            Self::Counted(units) => (None, Some(units)),
+        };
+        MovementInput {
+            kind: MovementType::Adjustment.into(),
+            sku: stock.sku.clone(),
+            quantity,
+            count,
+            as_of: count.and(Some(stock.as_of.index)),
+            location: Some(location.into()),
+            reason: Some(reason.into()),
+            ..MovementInput::default()
+        }
+    }
+}
+
+/// Records the movements of an action once, and asks first if one is implausible. The inner error has the ledger's reasons.
+pub(super) async fn record(
+    visit: &Visit,
+    mut movements: Vec<MovementInput>,
+) -> Result<Result<(), Refusal>, Refusal> {
+    for (number, movement) in movements.iter_mut().enumerate() {
+        movement.id = format!("console:{}:{number}", visit.once());
+    }
+    let query = MovementsQuery { unless_large: !visit.has("sure") };
+    let call = ApiCall::post(&["v1", "movements"])
+        .query(&query)
+        .body(&MovementsRequest { movements, atomic: true });
+    let recorded: MovementResults = match visit.fetch_anew(call).await {
+        Err(doubt) if doubt.options.contains(&RequestOption::UnlessLarge) => {
+            let question = Refusal::new(format!("Is this right? {}", doubt.text));
+            return Err(question.offer("Yes, apply it", visit.again("sure")));
+        }
+        recorded => recorded?,
+    };
+    let reasons = recorded.results.iter().filter_map(|result| result.why.as_deref());
+    let mut reasons: Vec<String> = reasons.map(sentence).collect();
+    reasons.sort();
+    reasons.dedup();
+    Ok(if reasons.is_empty() { Ok(()) } else { Err(Refusal::new(reasons.join("\n"))) })
+}

@@ -1,0 +1,55 @@
+//! The page `stock/new`: adds a product.
+
+use askama::Template;
+use serde::Deserialize;
+
+use super::edit::{conflict, current, page_of};
+use super::movements::{OnHand, record};
+use crate::filters::isolated;
+use crate::reply::{self, Done, Outcome, Refusal};
+use crate::views::files;
+use crate::visit::{Visit, whole};
+use client::ApiCall;
+use model::mapping::SkuDefinition;
+use state::limits::QUANTITY_MAX;
+
+#[derive(Template)]
+#[template(path = "stock/new.html")]
+struct NewPage {
+    locations: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct NewProduct {
+    sku: String,
+    name: Option<String>,
+    barcode: Option<String>,
+    on_hand: String,
+    location: String,
+}
+
+pub(super) async fn page(visit: &Visit) -> Outcome {
+    reply::page("Add a product", &NewPage { locations: files::locations(visit).await? })
+}
+
+pub(super) async fn add(visit: &Visit) -> Outcome {
+    let NewProduct { sku, name, barcode, on_hand, location } = visit.input()?;
+    let (sku, units) = (sku.trim(), whole("On hand", &on_hand)?);
+    if !(0..=QUANTITY_MAX).contains(&units) {
+        return Err(Refusal::new("On hand: write the units that are there, or 0."));
+    }
+    // A product without a level may be left from a try whose quantity was questioned.
+    let known =
+        visit.find::<model::stock::StockDetails>(ApiCall::get(&["v1", "stock", sku])).await?;
+    if known.is_some_and(|of| {
+        of.is_kit || !of.locations.is_empty() || !of.channels.is_empty() || of.name != name
+    }) {
+        return Err(conflict(format!("The SKU {} exists already.", isolated(sku))));
+    }
+    let definition = SkuDefinition { name, barcode, ..SkuDefinition::default() };
+    visit.call(ApiCall::put(&["v1", "skus", sku]).body(&definition)).await?;
+    let count =
+        OnHand::Counted(units).adjustment(&current(visit, sku).await?, &location, "New product");
+    record(visit, vec![count]).await??;
+    Ok(Done::new(format!("{} is added.", isolated(sku))).then(page_of(sku)).into())
+}
