@@ -51,6 +51,8 @@ pub struct MailConfig {
     pub user: Option<String>,
     /// Its password.
     pub password: Option<Secret>,
+    /// When the digest of low and sold-out stock is sent, as a cron expression.
+    pub digest: Option<String>,
 }
 
 /// The encryption of the connection to a mail server.
@@ -195,6 +197,9 @@ impl MailConfig {
         }
         if let Some(Err(why)) = self.password.as_mut().map(|secret| secret.resolve(path, private)) {
             fault(format!("password: {why}"));
+        }
+        if let Some(Err(why)) = self.digest.as_ref().map(|when| crate::cron::next(when, 0)) {
+            fault(format!("digest: {why}"));
         }
         if let Some(ca) = &mut self.ca {
             *ca = path.parent().unwrap_or(Path::new(".")).join(&*ca);

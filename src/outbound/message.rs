@@ -2,18 +2,29 @@
 
 use config::NotifyConfig;
 use model::attention::{AttentionItem, AttentionList};
+use model::stock::StockDetails;
 
 /// Items of one kind that a message spells out.
 const ITEMS_MAX: usize = 10;
 /// Kinds that a subject names.
 const SUBJECT_KINDS_MAX: usize = 3;
 
-/// A message. Only its items have foreign text.
+/// A message. Only its lines have foreign text.
 pub struct Message<'a> {
     pub(crate) subject: String,
     sections: Vec<Section<'a>>,
+    /// The lines of a message without items.
+    text: Vec<String>,
     /// The last lines, with the link to the console.
     pub(crate) ending: String,
+}
+
+/// The products of a digest that are sold out, or those that are low.
+pub struct DigestSection {
+    /// Their number.
+    pub count: usize,
+    /// The first of them.
+    pub first: Vec<StockDetails>,
 }
 
 /// The new items of one kind.
@@ -46,7 +57,44 @@ impl<'a> Message<'a> {
         Self {
             subject,
             sections,
+            text: Vec::new(),
             ending: format!("Waiting in all: {}. See {}", list.total, link(config)),
+        }
+    }
+
+    /// The digest of low and sold-out stock.
+    #[must_use]
+    pub fn digest(config: &NotifyConfig, out: &DigestSection, low: &DigestSection) -> Self {
+        let mut text = Vec::new();
+        for (title, section) in
+            [("Sold out", out), ("Low stock", low)].into_iter().filter(|(_, of)| of.count > 0)
+        {
+            text.push(title.into());
+            for stock in &section.first {
+                let name = stock
+                    .name
+                    .as_ref()
+                    .map_or_else(|| stock.sku.clone(), |name| format!("{name} ({})", stock.sku));
+                let (available, incoming) = (stock.for_sale(), stock.total.incoming);
+                text.push(
+                    format!("• {name}: {available} available, {incoming} incoming")
+                        .replace(char::is_control, " "),
+                );
+            }
+            let more = section.count.saturating_sub(section.first.len());
+            text.extend((more > 0).then(|| format!("• And {more} more.")));
+            text.push(String::new());
+        }
+        let link = config.console_url.as_ref().map(|url| format!("{url}/console/reorder"));
+        let ending = format!(
+            "To order more, see {}",
+            link.as_deref().unwrap_or("\"Reorder\" in the console")
+        );
+        Self {
+            subject: format!("stockraft: {} sold out, {} low", out.count, low.count),
+            sections: Vec::new(),
+            text,
+            ending,
         }
     }
 
@@ -57,12 +105,17 @@ impl<'a> Message<'a> {
             "Messages about things that need you will come here. The whole list is at {}",
             link(config)
         );
-        Self { subject: "stockraft: a test message".into(), sections: Vec::new(), ending }
+        Self {
+            subject: "stockraft: a test message".into(),
+            sections: Vec::new(),
+            text: Vec::new(),
+            ending,
+        }
     }
 
     /// The lines between the subject and the ending. A long message has the reasons and the cures.
     pub(crate) fn lines(&self, is_long: bool) -> Vec<String> {
-        let mut lines = Vec::new();
+        let mut lines = self.text.clone();
         for Section { title, items } in &self.sections {
             lines.push((*title).to_string());
             for item in items.iter().take(ITEMS_MAX) {

@@ -36,6 +36,7 @@ pub(crate) enum Field {
     Name,
     Barcode,
     Picture,
+    LowAt,
     Kit,
     Component,
 }
@@ -67,6 +68,7 @@ impl Field {
             Self::Name => "name",
             Self::Barcode => "barcode",
             Self::Picture => "picture",
+            Self::LowAt => "reorder_point",
             Self::Kit => "kit",
             Self::Component => "component",
         }
@@ -133,6 +135,9 @@ impl Field {
             ],
             Self::Picture => {
                 &[&["picture"], &["variantimage"], &["image images imageurl imagesrc pictureurl"]]
+            }
+            Self::LowAt => {
+                &[&["reorderpoint"], &["lowat reorderlevel minimumstock lowstockamount"]]
             }
             Self::Kit => &[&["kit"], &["kitsku bundle bundlesku set pack packsku"]],
             Self::Component => &[&["component"], &["componentsku part"], &["sku"]],

@@ -1,14 +1,14 @@
-//! Files with the names, barcodes and pictures of SKUs, and files with the components of kits.
+//! Files with the names, barcodes, pictures and reorder points of SKUs, and files with the components of kits.
 
-use state::limits::KIT_UNITS_MAX;
+use state::limits::{KIT_UNITS_MAX, QUANTITY_MAX};
 use state::links::catalogue::Description;
 use state::links::names::trimmed;
 
-use crate::columns::Field::{self, Barcode, Component, Kit, Name, Picture, Quantity, Sku};
+use crate::columns::Field::{self, Barcode, Component, Kit, LowAt, Name, Picture, Quantity, Sku};
 use crate::table::Table;
 use crate::{Document, FileOptions, LineFault, Reading, name};
 
-pub(crate) const FIELDS: [Field; 4] = [Sku, Name, Barcode, Picture];
+pub(crate) const FIELDS: [Field; 5] = [Sku, Name, Barcode, Picture, LowAt];
 pub(crate) const KIT_FIELDS: [Field; 3] = [Kit, Component, Quantity];
 
 /// The texts of a SKU.
@@ -20,6 +20,8 @@ pub struct DescriptionRow {
     pub sku: String,
     /// Its texts. An empty cell says nothing.
     pub description: Description,
+    /// Its reorder point.
+    pub low_at: Option<i64>,
 }
 
 /// A component of a kit.
@@ -43,13 +45,15 @@ pub fn read(
 ) -> Result<Vec<DescriptionRow>, LineFault> {
     let mut table = Table::open(document, options, &FIELDS, reading)?;
     let columns = &mut table.columns;
-    if !columns.has(Sku) || ![Name, Barcode, Picture].into_iter().any(|field| columns.has(field)) {
-        let why = "the header needs sku, and one of name, barcode and picture";
+    if !columns.has(Sku)
+        || ![Name, Barcode, Picture, LowAt].into_iter().any(|field| columns.has(field))
+    {
+        let why = "the header needs sku, and one of name, barcode, picture and reorder_point";
         return Err(columns.lacking(why, "sku=Item,name=Text"));
     }
     columns.settle(&FIELDS, reading)?;
     columns.note_unused("", reading);
-    let mut rows = Vec::new();
+    let (numbers, mut rows) = (table.numbers(&[LowAt], reading), Vec::new());
     table.rows(reading, |row, reading| {
         let Some(sku) = row.sku()? else {
             reading.leave_out(row.line, "without a SKU");
@@ -62,7 +66,12 @@ pub fn read(
         let picture = row.text(Picture).and_then(|all| all.split(", ").next()).map(Into::into);
         let description = Description { name: row.word(Name), barcode, picture };
         description.check()?;
-        rows.push(DescriptionRow { line: row.line, sku, description });
+        let low_at =
+            row.text(LowAt).map(|cell| numbers.whole("reorder_point", cell)).transpose()?;
+        if low_at.is_some_and(|units| !(0..=QUANTITY_MAX).contains(&units)) {
+            return Err(format!("reorder_point: between 0 and {QUANTITY_MAX}"));
+        }
+        rows.push(DescriptionRow { line: row.line, sku, description, low_at });
         Ok(())
     })?;
     Ok(rows)

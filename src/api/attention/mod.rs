@@ -12,6 +12,7 @@
 //! | `hiding` | snoozing and dismissing |
 //! | `notify` | mail and chat |
 
+mod digest;
 mod doubled;
 mod drifts;
 mod faults;

@@ -198,7 +198,11 @@ async fn lead(
     let mut rounds = Vec::new();
     for sender in senders {
         let known = recipients.remove(sender.target.name()).unwrap_or_default();
-        rounds.push(sender.round(&list, known));
+        let list = &list;
+        rounds.push(async move {
+            sender.round(list, &known).await?;
+            sender.digest(&known).await
+        });
     }
     let done = join_all(rounds).await;
     for name in recipients.keys() {
@@ -258,8 +262,38 @@ impl<'a> Sender<'a> {
         Ok(())
     }
 
+    async fn commit_failure(&self, known: &Recipient, why: String) -> Result<(), Problem> {
+        if known.failure.as_ref().is_some_and(|known| known.why == shortened(&why)) {
+            return Ok(());
+        }
+        commit(self.admin, self.target.name(), RecipientEvent::Failed(why)).await
+    }
+
+    /// Mails the low and the sold-out products, if that is due. The first digest is due at once.
+    async fn digest(&mut self, known: &Recipient) -> Result<(), Problem> {
+        let Target::Mail(MailConfig { digest: Some(schedule), .. }) = self.target else {
+            return Ok(());
+        };
+        let (admin, name) = (self.admin, self.target.name());
+        let due = known.digest_at.map_or(Ok(0), |last| config::cron::next(schedule, last));
+        if !due.is_ok_and(|due| due.max(self.retry_at) <= now_ms())
+            || !admin.read().state().uses(Feature::Conditions)
+        {
+            return Ok(());
+        }
+        let [out, low] = admin.look(|frozen, _| Ok(super::digest::sections(frozen))).await?;
+        if out.count + low.count > 0 {
+            match self.send(&Message::digest(&admin.config.notify, &out, &low)).await {
+                Some(Ok(())) => commit(admin, name, RecipientEvent::Sent(Vec::new())).await?,
+                Some(Err(why)) => return self.commit_failure(known, why).await,
+                None => return Ok(()),
+            }
+        }
+        commit(admin, name, RecipientEvent::Digest).await
+    }
+
     /// Compares the list with the items that were sent, and acts on differences that have lasted.
-    async fn round(&mut self, list: &AttentionList, known: Recipient) -> Result<(), Problem> {
+    async fn round(&mut self, list: &AttentionList, known: &Recipient) -> Result<(), Problem> {
         let (admin, name, now) = (self.admin, self.target.name(), now_ms());
         let config = &admin.config.notify;
         // A recipient that takes a message does not fail any more.
@@ -303,10 +337,8 @@ impl<'a> Sender<'a> {
                 self.uncommitted = new.into_iter().collect();
                 self.commit_sent().await
             }
-            Some(Err(why)) if known.failure.is_none_or(|known| known.why != shortened(&why)) => {
-                commit(admin, name, RecipientEvent::Failed(why)).await
-            }
-            _ => Ok(()),
+            Some(Err(why)) => self.commit_failure(known, why).await,
+            None => Ok(()),
         }
     }
 }

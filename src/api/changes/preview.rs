@@ -105,6 +105,8 @@ impl Rehearsal {
         for sku in &skus {
             sums.described +=
                 u64::from(self.before.description(sku) != self.data().description(sku));
+            let low_at = |data: &Data| data.stock.get(sku)?.margins.get().low_at;
+            sums.reorder_points += u64::from(low_at(&self.before) != low_at(self.data()));
             sums.composed +=
                 u64::from(self.before.kits.components(sku) != self.data().kits.components(sku));
             sums.add_levels(&self.before, self.data(), sku);
@@ -157,6 +159,7 @@ struct Sums {
     /// The SKUs with other texts, and those with other components.
     described: u64,
     composed: u64,
+    reorder_points: u64,
     /// The effect on each channel, and its listings that were on sale.
     channels: BTreeMap<String, (ChannelEffect, u64)>,
 }
@@ -247,6 +250,7 @@ impl Sums {
             committed,
             described,
             composed,
+            reorder_points,
             channels,
             ..
         } = self;
@@ -285,13 +289,14 @@ impl Sums {
             (committed != 0).then(|| format!("{committed:+} committed")),
             (incoming != 0).then(|| format!("{incoming:+} incoming")),
             (described > 0).then(|| format!("{} with other texts", counted(described, "SKU"))),
+            (reorder_points > 0).then(|| counted(reorder_points, "new reorder point")),
             (composed > 0).then(|| format!("{} with other components", counted(composed, "kit"))),
         ];
         Preview { summary: summary(&preview, others), ..preview }
     }
 }
 
-fn summary(preview: &Preview, others: [Option<String>; 4]) -> String {
+fn summary(preview: &Preview, others: [Option<String>; 5]) -> String {
     let levels = |levels: u64, way: &str, units: i64| {
         (levels > 0)
             .then(|| format!("{} {way} by {}", counted(levels, "level"), counted(units, "unit")))

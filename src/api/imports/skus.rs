@@ -40,8 +40,10 @@ impl SkuRows {
         let sku = names::sku(data, &row.sku, reading)?;
         let Some(known) = self.of(sku, row.line) else { return Ok(()) };
         if known.line == row.line {
-            known.row.description = row.description;
-        } else if reading.shop.is_some() || known.row.description == row.description {
+            (known.row.description, known.row.low_at) = (row.description, row.low_at);
+        } else if reading.shop.is_some()
+            || (&known.row.description, known.row.low_at) == (&row.description, row.low_at)
+        {
             // A shop names a SKU with each of its listings.
             reading.leave_out(row.line, "that repeat a SKU");
         } else {

@@ -16,7 +16,7 @@ use node::replica::Frozen;
 const LOW_DAYS: i64 = 14_000;
 
 /// Unpacks no listing, because it may be asked of every SKU.
-fn holds(condition: StockCondition, data: &Data, sku: &str) -> bool {
+pub(crate) fn holds(condition: StockCondition, data: &Data, sku: &str) -> bool {
     let Some(stock) = data.stock.get(sku) else { return false };
     let of_kit = || data.kits.components(sku).and_then(|_| view::quantities(data, sku));
     let available = || data.available_of(sku, stock, None);

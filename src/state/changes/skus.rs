@@ -22,6 +22,9 @@ pub struct SkuRow {
     pub description: Description,
     /// Its components; `None` leaves them as they are.
     pub components: Option<Parts>,
+    /// Its reorder point; `None` leaves it as it is.
+    #[serde(with = "formats::since_4")]
+    pub low_at: Option<i64>,
 }
 
 /// What such a row can change.
@@ -37,6 +40,9 @@ pub(super) struct Edited {
     sku: String,
     before: SkuImage,
     after: SkuImage,
+    /// The reorder point before and after the row, if the row changed it.
+    #[serde(with = "formats::since_4")]
+    low_at: Option<[Option<i64>; 2]>,
 }
 
 impl Edited {
@@ -54,7 +60,10 @@ impl Edited {
             }
             Some(())
         }
-        let (Self { sku, before, after }, mut now) = (self.clone(), image(data, &self.sku));
+        let (Self { sku, before, after, low_at }, mut now) = (self.clone(), image(data, &self.sku));
+        if low_at.is_some_and(|[_, after]| after != reorder_point(data, &sku)) {
+            return None;
+        }
         let texts = before.texts.into_all().into_iter().zip(after.texts.into_all());
         for (now, (before, after)) in now.texts.all_mut().into_iter().zip(texts) {
             undo(now, before, &after)?;
@@ -69,6 +78,10 @@ impl Edited {
     }
 }
 
+fn reorder_point(data: &Data, sku: &str) -> Option<i64> {
+    data.stock.get(sku)?.margins.get().low_at
+}
+
 fn image(data: &Data, sku: &str) -> SkuImage {
     SkuImage {
         texts: data.texts(sku),
@@ -80,21 +93,23 @@ impl State {
     pub(super) fn edit_for_change(
         &mut self,
         work: &mut Work,
-        SkuRow { sku, description, components }: SkuRow,
+        SkuRow { sku, description, components, low_at }: SkuRow,
         done: &mut Vec<UndoRow>,
     ) -> MovementOutcome {
         let (before, is_new) =
             (image(&self.data, &sku), self.data.stock.get(sku.as_str()).is_none());
         let edit = SkuEdit { description, ..SkuEdit::default() };
-        let settings = SkuSettings { components, edit, ..SkuSettings::default() };
+        let former = reorder_point(&self.data, &sku);
+        let settings = SkuSettings { components, low_at, edit, ..SkuSettings::default() };
         if let Reply::Rejected(why) = self.map(work, &sku, settings) {
             return MovementOutcome::Rejected(why);
         }
         let after = image(&self.data, &sku);
-        if before == after && !is_new {
+        let low_at = Some([former, reorder_point(&self.data, &sku)]).filter(|[was, is]| was != is);
+        if before == after && low_at.is_none() && !is_new {
             return MovementOutcome::Duplicate;
         }
-        done.push(UndoRow::Edited(Edited { sku, before, after }.into()));
+        done.push(UndoRow::Edited(Edited { sku, before, after, low_at }.into()));
         MovementOutcome::Applied
     }
 
@@ -103,7 +118,12 @@ impl State {
         self.put_texts(work, &edited.sku, &texts);
         let components =
             (edited.before.components != edited.after.components).then_some(components);
-        match self.map(work, &edited.sku, SkuSettings { components, ..SkuSettings::default() }) {
+        let low_at = edited.low_at.map(|[before, _]| before.unwrap_or(-1));
+        match self.map(
+            work,
+            &edited.sku,
+            SkuSettings { components, low_at, ..SkuSettings::default() },
+        ) {
             Reply::Rejected(why) => Err(why),
             _ => Ok(()),
         }

@@ -107,6 +107,9 @@ pub struct Recipient {
     pub sent_at: Option<Millis>,
     /// Set from a failed send until one succeeds.
     pub failure: Option<SendFailure>,
+    /// When its last digest of low stock was made.
+    #[serde(with = "formats::since_4")]
+    pub digest_at: Option<Millis>,
 }
 
 /// An item that a recipient was sent.
@@ -170,6 +173,9 @@ pub enum RecipientEvent {
     Forgotten(Vec<u64>),
     /// The config no longer names it.
     Removed,
+    /// It took the digest of low stock, or nothing was low.
+    #[serde(rename = "since 4: Digest")]
+    Digest,
 }
 
 /// The beginning of a reason that is too long to keep.
@@ -254,6 +260,7 @@ impl Recipient {
                     self.sent.remove(&item);
                 }
             }
+            RecipientEvent::Digest => self.digest_at = Some(now),
             RecipientEvent::Removed => *self = Self::default(),
         }
     }

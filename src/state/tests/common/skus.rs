@@ -86,7 +86,7 @@ fn row(node: &Node, what: &str, sku: String, rest: &[&str]) -> (ChangeKind, Chan
             let description = Description { name: Some(rest.join(" ")), ..Description::default() };
             (
                 ChangeKind::Skus,
-                ChangeRows::Skus(vec![SkuRow { sku, description, components: None }]),
+                ChangeRows::Skus(vec![SkuRow { sku, description, ..SkuRow::default() }]),
             )
         }
         _ => {
