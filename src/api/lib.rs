@@ -14,6 +14,7 @@
 //! | `audits` | checks of the channels and of the ledger |
 //! | `queue` | topics, messages, dead letters and schedules |
 //! | `people` | people, their invitations, passwords and sessions |
+//! | `settings` | mail, chats, backups and tokens that the cluster keeps |
 //! | `cluster` | members, backups, probes and metrics |
 //! | `openapi` | the `OpenAPI` document, its examples, and the reference page |
 //! | `http` | shared: tokens, routes, parsing, proposals, views and errors |
@@ -31,6 +32,7 @@ mod openapi;
 mod orders;
 pub mod people;
 mod queue;
+mod settings;
 mod stock;
 
 use std::convert::Infallible;
@@ -106,6 +108,8 @@ pub struct AdminParts {
     pub replica: Shared,
     /// The log index of the replica, which can be read without waiting for its lock.
     pub applied: watch::Receiver<u64>,
+    /// The log index up to which this node uses the cluster's settings.
+    pub settings_applied: watch::Sender<u64>,
     /// Commits changes.
     pub raft: Raft,
     /// The inbox, which says whether webhooks can be made durable.
@@ -258,6 +262,7 @@ const ROUTES: &[&[http::route::Route]] = &[
     orders::ROUTES,
     people::ROUTES,
     queue::ROUTES,
+    settings::ROUTES,
     stock::ROUTES,
 ];
 

@@ -7,7 +7,7 @@
 //! | `channel` | `channel`, `policy`, `drift`, `plan` |
 //! | `import` | commands that send files; `change`, `feed` |
 //! | `cluster` | `cluster`, `setup`, `join`, `cert`, `check`, `doctor` |
-//! | `order`, `queue`, `attention`, `audit`, `user`, `sim_marketplace` | the command of the same name |
+//! | `order`, `queue`, `attention`, `audit`, `user`, `setting`, `sim_marketplace` | the command of the same name |
 //! | `manual` | `completions`, `man` |
 //! | `ask`, `output`, `logging` | shared: requests to a node, tables and JSON, the log |
 //!
@@ -25,6 +25,7 @@ mod order;
 mod output;
 mod queue;
 mod serve;
+mod setting;
 mod sim_marketplace;
 mod stock;
 mod user;
@@ -125,6 +126,9 @@ enum CliCommand {
     /// Invites and removes the people who sign in to the console, and recovers a lost login.
     #[command(after_help = "Example:\n  stockraft user invite Anna --role owner")]
     User(user::UserArgs),
+    /// Sets mail, chats, backups and API tokens for the whole cluster.
+    #[command(after_help = "Example:\n  stockraft setting list")]
+    Setting(setting::SettingArgs),
     /// Reads and changes the ledger.
     #[command(after_help = "Example:\n  stockraft stock receive MUG-01 100 --reference PO-7")]
     Stock {
@@ -292,6 +296,7 @@ async fn run(command: CliCommand) -> Result<(), CommandError> {
         CliCommand::Cluster { command } => Box::pin(cluster::run(command)).await,
         CliCommand::Attention(args) => attention::run(args).await,
         CliCommand::User(args) => user::run(args).await,
+        CliCommand::Setting(args) => setting::run(args).await,
         CliCommand::Audit(args) => audit::run(args).await,
         CliCommand::Stock { command } => stock::run(command).await,
         CliCommand::Sku { command } => Box::pin(stock::sku::run(command)).await,

@@ -4,6 +4,7 @@
 //! | modules | hold |
 //! | --- | --- |
 //! | `policies`, `queue`, `backup`, `notify` | allocation policies; topics, routes and endpoints; scheduled backups; mail and chat |
+//! | `stored` | mail, chats, backups and tokens that the cluster keeps |
 //! | `cron` | schedules |
 //! | `log`, `console` | what a node logs; the console |
 //! | `tls`, `invitation` | certificates of the listeners, and the trust of outgoing calls; the token of a new node |
@@ -25,6 +26,7 @@ mod notify;
 mod policies;
 mod queue;
 mod size;
+pub mod stored;
 mod tls;
 mod written;
 
@@ -132,6 +134,9 @@ pub struct Config {
     /// What the file says, to find out later what changed in it.
     #[serde(skip)]
     pub written: WrittenSettings,
+    /// The settings that come from the cluster, and not from the file.
+    #[serde(skip)]
+    pub stored: stored::StoredSettings,
 }
 
 /// How often the leader moves shares to their targets, and channels are measured and checked for drift.

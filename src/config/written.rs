@@ -101,6 +101,11 @@ impl WrittenSettings {
         );
     }
 
+    /// Notes a value that does not come from the file.
+    pub(super) fn note_stored(&mut self, key: String, value: &impl fmt::Debug) {
+        self.0.insert(key, Sha256::digest(format!("{value:?}")).into());
+    }
+
     /// The keys whose values differ, or that only one of the two has.
     #[must_use]
     pub fn changed(&self, other: &Self) -> BTreeSet<String> {

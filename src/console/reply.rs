@@ -13,7 +13,7 @@ use model::access::TokenDetails;
 use model::problem::{InputError, ProblemParameters, RequestOption};
 
 /// The links of the frame: the first part of the path, and the label.
-const SECTIONS: [(&str, &str); 12] = [
+const SECTIONS: [(&str, &str); 13] = [
     ("stock", "Stock"),
     ("attention", "Needs you"),
     ("orders", "Orders"),
@@ -25,6 +25,7 @@ const SECTIONS: [(&str, &str); 12] = [
     ("audit", "Audit"),
     ("rules", "Rules"),
     ("people", "People"),
+    ("settings", "Settings"),
     ("system", "System"),
 ];
 

@@ -283,6 +283,11 @@ impl Visit {
         address.filter(|address| self.console.config.console.allows(address)).map(Into::into)
     }
 
+    /// The address of this node's public listener; empty if it is unknown.
+    pub(crate) fn public_url(&self) -> String {
+        self.console.config.public_urls().pop_first().unwrap_or_default()
+    }
+
     /// The address of the page that sent this action.
     pub(crate) fn back(&self) -> String {
         let page = header(&self.parts.headers, REFERER.as_str());

@@ -9,6 +9,7 @@
 //! | `audits` | checks of the channels against the ledger |
 //! | `queue` | topics, messages and dead letters |
 //! | `cluster`, `joining`, `rotation`, `access` | members, their health and their check; invitations; new keys; tokens and people |
+//! | `settings` | mail, chats, backups and tokens that the cluster keeps |
 //! | `page`, `problem`, `open_enum` | shared: lists; errors; kinds and statuses |
 //!
 //! The names of the types and their doc comments are part of the `OpenAPI` document.
@@ -52,6 +53,7 @@ pub mod queue;
 pub mod reorder;
 pub mod reservations;
 pub mod rotation;
+pub mod settings;
 pub mod stock;
 
 use open_enum::named_enum;

@@ -186,6 +186,7 @@ impl Node {
             topics: TopicsClient::start(member, &tasks, stop()),
             tls,
             clock_watch,
+            settings_applied: tokio::sync::watch::Sender::new(0),
             turns: api::Turns::default(),
             order_directory: Arc::default(),
             attention: api::attention::AttentionCache::default(),

@@ -55,7 +55,7 @@ struct RunningParts {
     file: Config,
     /// The channels that the cluster keeps.
     connected: Vec<ChannelConfig>,
-    /// Both together.
+    /// Both together, with the cluster's settings.
     config: Arc<Config>,
     /// The settings with which the node started.
     started: WrittenSettings,
@@ -119,11 +119,14 @@ impl NodeParts {
         tasks: TaskTracker,
         stop: CancellationToken,
     ) -> Self {
-        let config = Arc::clone(&admin.config);
+        let file = Config::clone(&admin.config);
+        // A stored token must work from the first request on.
+        let config = Arc::new(file.clone().with_stored(&admin.vault.settings()));
         let issuers = Arc::new(Issuers::new(&config.channels, &config.node.data_dir));
         let webhooks = watch::Sender::new(Arc::new(webhooks(&admin, issuers)));
         let sessions = console::Sessions::default();
-        let apis = watch::Sender::new(admin_routes(admin.clone(), &sessions));
+        let apis =
+            watch::Sender::new(admin_routes(admin.with_config(Arc::clone(&config)), &sessions));
         let feeds = api::public(apis.subscribe());
         task::spawn_in(
             &tasks,
@@ -132,8 +135,7 @@ impl NodeParts {
         let fetch = Box::pin(api::feeds::fetch_due(apis.subscribe()));
         task::spawn_in(&tasks, stop.child_token().run_until_cancelled_owned(fetch));
         task::spawn_in(&tasks, api::serve(api, apis.subscribe(), stop.child_token()));
-        let started = config.written.clone();
-        let file = Config::clone(&config);
+        let started = file.written.clone();
         let running =
             RunningParts { file, connected: Vec::new(), config, started, parts: BTreeMap::new() };
         let running = Mutex::new(running);
@@ -194,12 +196,18 @@ impl NodeParts {
         Ok(())
     }
 
-    /// Follows the channels that the cluster keeps. Asks the members for a key that this node lacks.
+    /// Follows the channels and the settings that the cluster keeps. Asks the members for a key that this node lacks.
     pub(super) async fn follow_connections(self: Arc<Self>) {
         let (vault, mut changed) = (&self.admin.vault, self.admin.read().watch());
         let mut followed = BTreeMap::new();
+        // `None` if the start has used some, which may have changed since.
+        let mut stored =
+            self.running.lock().await.config.stored.used.is_empty().then(BTreeMap::new);
         loop {
             changed.borrow_and_update();
+            let index = self.admin.read().index();
+            let settings = vault.settings();
+            let lacks_key = settings.values().any(Option::is_none);
             // The version of each connection; `None` while its key is missing.
             let versions: BTreeMap<String, Option<u64>> = self.admin.member().look(|state| {
                 let version = |of: &Connection| {
@@ -213,7 +221,7 @@ impl NodeParts {
                     .map(|(name, of)| (name.clone(), version(of)))
                     .collect()
             });
-            if versions != followed {
+            if versions != followed || stored.as_ref() != Some(&settings) {
                 let open = |name: &String| {
                     vault
                         .channel(name)
@@ -223,9 +231,10 @@ impl NodeParts {
                 let mut running = self.running.lock().await;
                 running.connected = versions.keys().filter_map(open).collect();
                 self.switch(&mut running).await;
-                followed = versions;
+                (followed, stored) = (versions, Some(settings));
             }
-            if followed.values().any(Option::is_none) {
+            self.admin.settings_applied.send_replace(index);
+            if lacks_key || followed.values().any(Option::is_none) {
                 vault.exchange_keys().await;
                 tokio::time::sleep(KEYS_PAUSE).await;
             } else if changed.changed().await.is_ok() {
@@ -236,9 +245,10 @@ impl NodeParts {
         }
     }
 
-    /// Makes the listeners and the parts use the file and the connected channels as they are now.
+    /// Makes the listeners and the parts use the file, the connected channels and the settings as they are now.
     async fn switch(&self, running: &mut RunningParts) {
-        let config = Arc::new(running.file.clone().with_connected(&running.connected));
+        let config = running.file.clone().with_connected(&running.connected);
+        let config = Arc::new(config.with_stored(&self.admin.vault.settings()));
         let before = std::mem::replace(&mut running.config, config);
         let admin = self.admin.with_config(Arc::clone(&running.config));
         let channels = |config: &Config| config.written.sections(&["channel"]);

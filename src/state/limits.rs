@@ -189,6 +189,8 @@ pub const RECEIPT_LINES_MAX: usize = 10_000;
 pub const RETURNED_ORDERS_MAX: usize = 200_000;
 /// Such returns of one order.
 pub const ORDER_RETURNS_MAX: usize = 1_000;
+/// Settings that the cluster keeps: mail, backups, and each chat and token.
+pub const STORED_SETTINGS_MAX: usize = 100;
 /// People of a cluster.
 pub const PEOPLE_MAX: usize = 200;
 /// Sessions of one person. One more ends the oldest.

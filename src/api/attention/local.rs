@@ -101,6 +101,11 @@ pub(super) fn standing_of_node(admin: &AdminApi) -> Vec<Condition> {
         let failed = Condition::backup_failed(server).keyed(admin.config.node.id);
         all.push(failed.reason(without_secrets(&why).to_string()));
     }
+    all.extend(admin.config.stored.faults.iter().map(|(name, why)| {
+        Condition::setting_unusable(server, name)
+            .keyed(format!("{}/{name}", admin.config.node.id))
+            .reason(why.clone())
+    }));
     all.extend(damage(admin, server));
     all.extend(stranded(admin, server));
     all

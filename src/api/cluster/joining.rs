@@ -343,7 +343,13 @@ fn grant(admin: &AdminApi) -> Result<NodeGrant, Problem> {
             key: read(tls.ca_key.as_ref().ok_or_else(gone)?)?,
         })
     });
-    let tokens = config.admin.tokens.iter().map(|token| GrantedToken {
+    // In the new node's file, a token of the cluster could no longer be revoked.
+    let tokens = config
+        .admin
+        .tokens
+        .iter()
+        .filter(|of| !config.stored.used.contains(&format!("token.{}", of.name)));
+    let tokens = tokens.map(|token| GrantedToken {
         name: token.name.clone(),
         secret: token.secret.expose().into(),
         scopes: access::scopes(token).map(|scope| scope.name().into()).collect(),

@@ -96,6 +96,12 @@ pub(crate) fn sent_token<'a>(admin: &'a AdminApi, headers: &HeaderMap) -> Option
     found
 }
 
+/// Refuses an asker who could give others, by a login or a token, more than they may do themselves.
+pub(crate) fn check_allows_all(asker: &TokenDetails) -> Result<(), Problem> {
+    let why = "this needs the scopes read, write and admin";
+    if asker.allows_all() { Ok(()) } else { Err(Problem::forbidden(why.into())) }
+}
+
 /// The name and the scopes of the request's token.
 #[utoipa::path(get, path = "/v1/token", operation_id = "get_token", tag = "cluster",
     responses((status = 200, body = TokenDetails)))]

@@ -12,7 +12,7 @@ use state::people::{PeopleRefusal, PeopleRequest, Person, PersonRole, login};
 
 use crate::http::extract::{Json, Path};
 use crate::http::route::{Route, routes};
-use crate::http::view;
+use crate::http::{access, view};
 use crate::imports::run::patiently;
 use crate::{AdminApi, Problem, random_id};
 use base::clock::{now_ms, rfc3339};
@@ -92,15 +92,13 @@ fn check_name(admin: &AdminApi, name: &str) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Commits a request. A token that manages people can make an owner, so it must be allowed all that an owner is.
+/// Commits a request. Only those that manage people have an `asker`.
 async fn commit(
     admin: &AdminApi,
     asker: Option<&TokenDetails>,
     request: PeopleRequest,
 ) -> Result<(), Problem> {
-    if asker.is_some_and(|asker| !asker.allows_all()) {
-        return Err(Problem::forbidden("this needs the scopes read, write and admin".into()));
-    }
+    asker.map_or(Ok(()), access::check_allows_all)?;
     let requester = Requester { idempotency: None, token: asker.map(|asker| asker.name.as_str()) };
     admin.asked(requester, ApiRequest::People(request)).await.map(drop)
 }

@@ -48,6 +48,7 @@ struct AttentionPage {
     /// True if the page shows the hidden items.
     hidden: bool,
     may_write: bool,
+    lacks_backups: bool,
 }
 
 #[derive(Template)]
@@ -210,7 +211,11 @@ async fn list(visit: &Visit) -> Outcome {
         fetch(visit, if kind.is_some() { KIND_ITEMS_MAX } else { ITEMS_MAX }, is_refresh).await?;
     let kind = kind.filter(|kind| list.groups.iter().any(|group| group.kind == *kind));
     let hidden = hidden && !list.hidden.is_empty();
-    page("Needs you", &AttentionPage { list, kind, hidden, may_write: visit.may_write() })
+    let lacks_backups = super::settings::lacks_backups(visit).await?;
+    page(
+        "Needs you",
+        &AttentionPage { list, kind, hidden, lacks_backups, may_write: visit.may_write() },
+    )
 }
 
 async fn summary(visit: &Visit) -> Outcome {

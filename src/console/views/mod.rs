@@ -27,6 +27,7 @@ mod purchase;
 mod receive;
 mod reorder;
 mod rules;
+mod settings;
 mod stock;
 mod system;
 
@@ -45,7 +46,7 @@ struct Route {
     view: View,
 }
 
-const ROUTES: [&[Route]; 12] = [
+const ROUTES: [&[Route]; 13] = [
     stock::ROUTES,
     attention::ROUTES,
     orders::ROUTES,
@@ -57,6 +58,7 @@ const ROUTES: [&[Route]; 12] = [
     audit::ROUTES,
     rules::ROUTES,
     people::ROUTES,
+    settings::ROUTES,
     system::ROUTES,
 ];
 

@@ -187,9 +187,12 @@ codes! {
     ConfigWarning = config_warning(server): Setup, Warning, None,
         "{server} has a setting that is often a mistake.",
         "Change its config file, and have it reload. Dismiss this if the setting is intended.";
+    SettingUnusable = setting_unusable(server, setting): Setup, Error, None,
+        "{server} cannot use the setting {setting}.",
+        "Enter it again under Settings, or import the cluster key.";
     BackupFailed = backup_failed(server): Backup, Error, None,
         "{server} could not make its backup.",
-        "Check the room on its disk, and the section [backup] of its config file. It tries again every 10 minutes.";
+        "Check the room on its disk, and its backup settings. It tries again every 10 minutes.";
 
     // Stock and orders
     Oversold = oversold(product, units, locations, orders, preorders): Oversold, Critical, OpenSku,

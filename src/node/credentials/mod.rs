@@ -1,4 +1,4 @@
-//! The credentials of connected channels and feeds. The state has them sealed, and each node opens them with the cluster's key.
+//! The credentials of connected channels and feeds, and the cluster's settings. The state has them sealed, and each node opens them with the cluster's key.
 //!
 //! | module | holds |
 //! | --- | --- |
@@ -13,6 +13,7 @@ use std::sync::{Arc, Weak};
 
 use cluster::codec;
 use config::ChannelConfig;
+use config::stored::SettingValues;
 use connectors::ChannelKind;
 use connectors::settings::{ChannelSettings, TokenStore};
 use parking_lot::Mutex;
@@ -58,6 +59,10 @@ fn feed_context(feed: &str) -> Vec<u8> {
     format!("feed {feed}").into()
 }
 
+fn setting_context(name: &str) -> Vec<u8> {
+    format!("setting {name}").into()
+}
+
 fn sealing_key(member: &ClusterMember) -> Option<u64> {
     member.look(|state| state.data().trust.sealing_key)
 }
@@ -75,7 +80,8 @@ pub fn all_sealed(data: &Data) -> impl Iterator<Item = (Vec<u8>, &Sealed)> {
         FeedSource::SealedUrl { url, .. } => Some((feed_context(name), url)),
         FeedSource::Upload(_) | FeedSource::Url(_) => None,
     });
-    settings.chain(tokens).chain(urls)
+    let stored = data.settings.iter().map(|(name, values)| (setting_context(name), values));
+    settings.chain(tokens).chain(urls).chain(stored)
 }
 
 impl Vault {
@@ -150,6 +156,22 @@ impl Vault {
                 Some(TrustEvent::Resealed { old: old.clone(), new })
             })
         })
+    }
+
+    /// Seals a setting; `None` without a key.
+    #[must_use]
+    pub fn seal_setting(&self, name: &str, values: &SettingValues) -> Option<Sealed> {
+        self.keys.seal(sealing_key(&self.member), &setting_context(name), codec::encode(values))
+    }
+
+    /// The cluster's settings. Their values are `None` if this node lacks the key.
+    #[must_use]
+    pub fn settings(&self) -> BTreeMap<String, Option<SettingValues>> {
+        let open = |name: &str, sealed| {
+            codec::decode(&self.keys.unseal(&setting_context(name), &sealed)?).ok()
+        };
+        let all = self.member.look(|state| state.data().settings.clone());
+        all.into_iter().map(|(name, sealed)| (name.clone(), open(&name, sealed))).collect()
     }
 
     /// Seals the URL of a feed; `None` without a key.

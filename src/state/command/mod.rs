@@ -385,6 +385,9 @@ pub enum ApiRequest {
     /// Takes goods back from an order.
     #[serde(rename = "since 4: Return")]
     Return(crate::order::OrderPlace, crate::stock::returns::ReturnedGoods),
+    /// Replaces or removes one of the [settings](crate::Data::settings).
+    #[serde(rename = "since 4: Setting")]
+    Setting(String, Option<crate::channel::connections::Sealed>),
 }
 
 /// An order that a person closes.

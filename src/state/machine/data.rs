@@ -12,7 +12,7 @@ use crate::allocation::shares::SkuWalk;
 use crate::audit::Audits;
 use crate::changes::Changes;
 use crate::channel::Channel;
-use crate::channel::connections::Connections;
+use crate::channel::connections::{Connections, Sealed};
 use crate::channel::erasures::Erasures;
 use crate::collections::Visitor;
 use crate::collections::buckets::Buckets;
@@ -155,6 +155,9 @@ pub struct Data {
     /// The people who sign in.
     #[serde(with = "formats::since_4")]
     pub people: People,
+    /// The settings that were made through the API, by name. Only nodes can read them.
+    #[serde(with = "formats::since_4")]
+    pub settings: BTreeMap<String, Sealed>,
     /// The kinds and the managers of locations.
     #[serde(with = "formats::since_4")]
     pub location_kinds: LocationKinds,
@@ -334,6 +337,9 @@ impl Data {
         }
         if self.people != People::default() {
             visitor.part("people", &self.people);
+        }
+        if !self.settings.is_empty() {
+            visitor.part("settings", &self.settings);
         }
         if self.trust != ClusterTrust::default() {
             visitor.part("trust", &self.trust);

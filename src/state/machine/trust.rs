@@ -192,6 +192,7 @@ impl Data {
         let mut places = known
             .chain(drafts)
             .chain(all.tokens.values_mut())
+            .chain(self.settings.values_mut())
             .chain(self.changes.sealed_urls_mut());
         if let Some(place) = places.find(|place| *place == old) {
             *place = new;

@@ -63,6 +63,17 @@ impl State {
             ApiRequest::Return(order, goods) => {
                 AnsweredRequest::Changed(self.take_return(work, &order, goods))
             }
+            ApiRequest::Setting(name, value) => {
+                let settings = &mut self.data.settings;
+                settings.remove(&name);
+                if value.is_some() && settings.len() >= limits::STORED_SETTINGS_MAX {
+                    return AnsweredRequest::Refused(RequestRefusal::Invalid(
+                        "there are too many settings".into(),
+                    ));
+                }
+                settings.extend(value.map(|value| (name, value)));
+                AnsweredRequest::Changed(Ok(()))
+            }
             ApiRequest::CloseOrder(asked) => {
                 AnsweredRequest::Changed(self.close_order(work, &asked))
             }

@@ -17,6 +17,7 @@ pub(crate) fn any(input: &[u8]) {
         return;
     }
     connected(text);
+    stored(text);
     let config = match Config::parse(text, Path::new("stockraft.toml")) {
         Ok(config) => config,
         Err(faults) => {
@@ -47,5 +48,18 @@ fn connected(text: &str) {
             }
         }
         let _ = consent_page(kind, &settings, "a", "https://hooks.example");
+    }
+}
+
+/// Reads the lines `KEY = VALUE` as each setting that the cluster keeps.
+fn stored(text: &str) {
+    let bare = "node = { id = 1, region = 'eu', data_dir = 'data' }";
+    let mut config = Config::parse(bare, Path::new("stockraft.toml")).expect("it is valid");
+    let pairs = text.lines().filter_map(|line| line.split_once('='));
+    let values = pairs.map(|(key, value)| (key.trim().into(), value.trim().into())).collect();
+    for name in ["mail", "backup", "chat.team", "token.erp"] {
+        let is_used = config.put_stored(name, &values).is_ok();
+        assert_eq!(is_used, config.stored.used.contains(name));
+        assert!(config.file_settings().is_empty(), "a refused setting is in use");
     }
 }

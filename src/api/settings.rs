@@ -1,0 +1,127 @@
+//! `/v1/settings`: mail, chats, backups and tokens that the cluster keeps. `config::stored` has their keys and checks.
+
+use axum::Extension;
+use axum::extract::State;
+use state::channel::connections::Sealed;
+use state::command::ApiRequest;
+use state::people::PeopleRefusal;
+
+use crate::http::extract::{Json, Path};
+use crate::http::route::{Route, routes};
+use crate::http::{access, view};
+use crate::{AGREEMENT, AdminApi, Problem, random_id};
+use config::Config;
+use config::stored::{SECRET_KEYS, SettingName, SettingValues};
+use model::access::TokenDetails;
+use model::cluster::Confirmation;
+use model::page::ListPage;
+use model::settings::{SavedSetting, SettingDetails, SettingEdit};
+use node::escrow::Requester;
+
+pub(crate) const ROUTES: &[Route] = routes! {
+    Admin: list, put, remove;
+};
+
+/// The settings of this node's config file, and those of the cluster that the file does not have.
+#[utoipa::path(get, path = "/v1/settings", operation_id = "list_settings", tag = "cluster",
+    responses((status = 200, body = ListPage<SettingDetails>)))]
+async fn list(State(admin): State<AdminApi>) -> Json<ListPage<SettingDetails>> {
+    let (of_file, mut all) = (admin.config.file_settings(), admin.vault.settings());
+    all.extend(of_file.iter().map(|(name, values)| (name.clone(), Some(values.clone()))));
+    let items = all.into_iter().map(|(name, values)| {
+        let (secrets, values): (SettingValues, _) =
+            values.into_iter().flatten().partition(|(key, _)| SECRET_KEYS.contains(&key.as_str()));
+        SettingDetails {
+            in_file: of_file.contains_key(&name),
+            fault: admin.config.stored.faults.get(&name).cloned(),
+            name,
+            values,
+            secrets: secrets.into_keys().collect(),
+        }
+    });
+    Json(ListPage { items: items.collect(), next: None })
+}
+
+/// Creates or changes a setting for all nodes. It is stored encrypted. A new token gets a random secret.
+///
+/// This needs the scopes `read` and `write` too.
+#[utoipa::path(put, path = "/v1/settings/{name}", operation_id = "put_setting", tag = "cluster",
+    params(("name" = String, Path)), request_body = SettingEdit,
+    responses((status = 200, body = SavedSetting), (status = 409, description = "The config file has it", body = Problem)))]
+async fn put(
+    State(admin): State<AdminApi>,
+    Extension(asker): Extension<TokenDetails>,
+    Path(name): Path<String>,
+    Json(SettingEdit { values: edits }): Json<SettingEdit>,
+) -> Result<Json<SavedSetting>, Problem> {
+    access::check_allows_all(&asker)?;
+    let wrong = |why: String| Problem::unprocessable("invalid", why);
+    let setting = SettingName::parse(&name).map_err(wrong)?;
+    check_not_in_file(&admin, &name)?;
+    admin.barrier().await?;
+    admin.vault.prepare().await.map_err(Problem::not_begun)?;
+    let mut values = admin.vault.settings().remove(&name).flatten().unwrap_or_default();
+    // A stored password must not be sent to another server.
+    if edits.get("server").is_some_and(|server| values.get("server") != Some(server)) {
+        values.remove("password");
+    }
+    values.extend(edits);
+    values.retain(|_, value| !value.is_empty());
+    for (secret, user) in [("password", "user"), ("s3.secret_access_key", "s3.access_key_id")] {
+        if !values.contains_key(user) {
+            values.remove(secret);
+        }
+    }
+    let mut token = None;
+    if let SettingName::Token(own) = setting {
+        if admin.read().state().data().people.named(own).is_some() {
+            return Err(PeopleRefusal::NameTaken.into());
+        } else if !values.contains_key("secret") {
+            values.insert("secret".into(), token.insert(random_id()?).clone());
+        }
+    }
+    Config::clone(&admin.config).put_stored(&name, &values).map_err(wrong)?;
+    let sealed = admin.vault.seal_setting(&name, &values);
+    let sealed =
+        sealed.ok_or_else(|| Problem::internal("the setting cannot be encrypted".into()))?;
+    commit(&admin, name, Some(sealed)).await?;
+    Ok(Json(SavedSetting { token }))
+}
+
+/// Removes a setting of the cluster.
+#[utoipa::path(delete, path = "/v1/settings/{name}", operation_id = "remove_setting", tag = "cluster",
+    params(("name" = String, Path)),
+    responses((status = 200, body = Confirmation), (status = 409, description = "Only the config file has it", body = Problem)))]
+async fn remove(
+    State(admin): State<AdminApi>,
+    Extension(asker): Extension<TokenDetails>,
+    Path(name): Path<String>,
+) -> Result<Json<Confirmation>, Problem> {
+    access::check_allows_all(&asker)?;
+    admin.barrier().await?;
+    if !admin.read().state().data().settings.contains_key(&name) {
+        check_not_in_file(&admin, &name)?;
+        return Err(Problem::missing("there is no such setting".into()));
+    }
+    commit(&admin, name, None).await.map(|()| view::DONE)
+}
+
+fn check_not_in_file(admin: &AdminApi, name: &str) -> Result<(), Problem> {
+    if admin.config.file_settings().contains_key(name) {
+        return Err(Problem::conflict(
+            "set_in_file",
+            "the config file has this setting: change it there".into(),
+        ));
+    }
+    Ok(())
+}
+
+/// Commits a setting, and waits until this node uses it.
+async fn commit(admin: &AdminApi, name: String, sealed: Option<Sealed>) -> Result<(), Problem> {
+    let requester = Requester { idempotency: None, token: None };
+    let ((index, _), _) = admin.asked(requester, ApiRequest::Setting(name, sealed)).await?;
+    let mut applied = admin.settings_applied.subscribe();
+    // It is stored in any case, and an error would lose the secret of a new token.
+    let _ = tokio::time::timeout(AGREEMENT, applied.wait_for(|at| *at >= index)).await;
+    Ok(())
+}

@@ -1,0 +1,72 @@
+//! `stockraft setting …`
+
+use clap::{Args, Subcommand};
+
+use super::ask::ask;
+use super::output::{line, show, table};
+use super::{CommandError, NodeAddress};
+use client::ApiCall;
+use connectors::settings::named_text;
+use model::cluster::Confirmation;
+use model::page::ListPage;
+use model::settings::{SavedSetting, SettingDetails, SettingEdit};
+
+#[derive(Args)]
+pub(super) struct SettingArgs {
+    #[command(subcommand)]
+    command: SettingCommand,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+#[derive(Subcommand)]
+enum SettingCommand {
+    /// Lists the settings of the cluster and of the node's config file, without secrets.
+    #[command(after_help = "Example:\n  stockraft setting list")]
+    List,
+    /// Creates or changes a setting. For a new token, it prints the secret.
+    #[command(after_help = "Example:\n  stockraft setting set token.scanner scopes=read,stock")]
+    Set {
+        /// mail, backup, chat.NAME or token.NAME.
+        name: String,
+        /// Its changed values. An empty one removes the key. env:NAME and file:PATH are read on this computer.
+        #[arg(required = true, value_name = "KEY=VALUE", value_parser = pair)]
+        values: Vec<(String, String)>,
+    },
+    /// Removes a setting.
+    #[command(after_help = "Example:\n  stockraft setting remove token.scanner")]
+    Remove {
+        /// The setting.
+        name: String,
+    },
+}
+
+fn pair(text: &str) -> Result<(String, String), String> {
+    let (key, value) = text.split_once('=').ok_or("write KEY=VALUE")?;
+    Ok((key.into(), named_text(value).unwrap_or_else(|| Ok(value.into()))?))
+}
+
+pub(super) async fn run(SettingArgs { command, target }: SettingArgs) -> Result<(), CommandError> {
+    match command {
+        SettingCommand::List => {
+            let all =
+                ask::<ListPage<SettingDetails>>(&target, ApiCall::get(&["v1", "settings"])).await?;
+            show(&target, &all, |all| table!(&all.items, [name, in_file, secrets, fault, values]));
+        }
+        SettingCommand::Set { name, values } => {
+            let edit = SettingEdit { values: values.into_iter().collect() };
+            let saved =
+                ask::<SavedSetting>(&target, ApiCall::put(&["v1", "settings", &name]).body(&edit))
+                    .await?;
+            show(&target, &saved, |saved| {
+                vec![vec![line(saved.token.as_deref().unwrap_or("saved"))]]
+            });
+        }
+        SettingCommand::Remove { name } => {
+            let done =
+                ask::<Confirmation>(&target, ApiCall::delete(&["v1", "settings", &name])).await?;
+            show(&target, &done, |_| vec![vec!["removed".into()]]);
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,209 @@
+//! Settings that the cluster keeps. Each becomes a part of the config by the file's own checks, unless the file has that part.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use connectors::settings::{CHANNEL_NAME_RULE, is_channel_name};
+use serde::de::DeserializeOwned;
+use toml::{Table, Value};
+
+use crate::{AdminToken, BackupConfig, Config, NotifyConfig};
+
+/// The values of one setting, by key.
+pub type SettingValues = BTreeMap<String, String>;
+
+/// The keys whose values are never shown.
+pub const SECRET_KEYS: [&str; 5] = ["password", "url", "key", "s3.secret_access_key", "secret"];
+const VALUE_LEN_MAX: usize = 2_000;
+
+/// What became of the cluster's settings on this node.
+#[derive(Clone, Debug, Default)]
+pub struct StoredSettings {
+    /// The names of those in use.
+    pub used: BTreeSet<String>,
+    /// The reason for each that cannot be used.
+    pub faults: BTreeMap<String, String>,
+}
+
+/// The name of a setting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SettingName<'a> {
+    /// `mail`
+    Mail,
+    /// `backup`
+    Backup,
+    /// `chat.NAME`
+    Chat(&'a str),
+    /// `token.NAME`
+    Token(&'a str),
+}
+
+impl<'a> SettingName<'a> {
+    /// Reads a name.
+    pub fn parse(name: &'a str) -> Result<Self, String> {
+        match (name, name.split_once('.')) {
+            ("mail", _) => Ok(Self::Mail),
+            ("backup", _) => Ok(Self::Backup),
+            (_, Some(("chat" | "token", own))) if !is_channel_name(own) => {
+                Err(CHANNEL_NAME_RULE.into())
+            }
+            (_, Some(("chat", own))) => Ok(Self::Chat(own)),
+            (_, Some(("token", own))) => Ok(Self::Token(own)),
+            _ => Err("a setting is mail, backup, chat.NAME or token.NAME".into()),
+        }
+    }
+
+    /// Its keys. Those that read the machine's files or take its role are only for the file.
+    const fn keys(self) -> &'static [&'static str] {
+        match self {
+            Self::Mail => {
+                &["server", "from", "to", "user", "password", "security", "digest", "console_url"]
+            }
+            Self::Backup => &[
+                "schedule",
+                "to",
+                "keep",
+                "key",
+                "s3.region",
+                "s3.access_key_id",
+                "s3.secret_access_key",
+            ],
+            Self::Chat(_) => &["kind", "url", "console_url"],
+            Self::Token(_) => &["scopes", "secret"],
+        }
+    }
+
+    /// Reads values as their section of a file.
+    fn section<T: DeserializeOwned>(self, values: &SettingValues) -> Result<T, String> {
+        let (mut table, mut s3) = (Table::new(), Table::new());
+        for (key, text) in values {
+            if !self.keys().contains(&key.as_str()) {
+                return Err(format!("the keys are {}", self.keys().join(", ")));
+            } else if text.len() > VALUE_LEN_MAX {
+                return Err(format!("{key}: at most {VALUE_LEN_MAX} bytes"));
+            } else if text.starts_with("env:") || text.starts_with("file:") {
+                return Err(format!("{key}: only a config file can name a variable or a file"));
+            }
+            let value: Value = match (self, key.as_str()) {
+                (_, "console_url") => continue,
+                (_, "keep") => text.parse::<u32>().map_err(|_| "keep: a whole number")?.into(),
+                (Self::Mail, "to") | (_, "scopes") => text
+                    .split([',', ';', ' '])
+                    .filter(|item| !item.is_empty())
+                    .collect::<Vec<_>>()
+                    .into(),
+                _ => text.as_str().into(),
+            };
+            match key.strip_prefix("s3.") {
+                Some(key) => s3.insert(key.into(), value),
+                None => table.insert(key.clone(), value),
+            };
+        }
+        table.extend((!s3.is_empty()).then(|| ("s3".to_string(), s3.into())));
+        if let Self::Chat(name) | Self::Token(name) = self {
+            table.insert("name".into(), name.into());
+        }
+        table.try_into().map_err(|error| error.message().into())
+    }
+}
+
+impl Config {
+    /// The settings that the file has, with their main values.
+    #[must_use]
+    pub fn file_settings(&self) -> BTreeMap<String, SettingValues> {
+        let word = |value: &dyn std::fmt::Debug| format!("{value:?}").to_lowercase();
+        let mut all: BTreeMap<String, SettingValues> = BTreeMap::new();
+        let mut add = |name: &str, key: &str, value: &str| {
+            all.entry(name.into()).or_default().insert(key.into(), value.into());
+        };
+        if let Some(mail) = &self.notify.mail {
+            add("mail", "server", &mail.server);
+            add("mail", "to", &mail.to.join(", "));
+        }
+        if let Some(backup) = &self.backup {
+            add("backup", "schedule", &backup.schedule);
+            add("backup", "to", &backup.to);
+        }
+        for chat in &self.notify.chats {
+            add(&format!("chat.{}", chat.name), "kind", &word(&chat.kind));
+        }
+        for token in &self.admin.tokens {
+            let scopes: Vec<_> = token.scopes.iter().map(|scope| word(scope)).collect();
+            add(&format!("token.{}", token.name), "scopes", &scopes.join(", "));
+        }
+        all.retain(|name, _| !self.stored.used.contains(name));
+        all
+    }
+
+    /// Adds the cluster's settings. Their values are `None` if this node lacks the key.
+    #[must_use]
+    pub fn with_stored(mut self, all: &BTreeMap<String, Option<SettingValues>>) -> Self {
+        let of_file = self.file_settings();
+        for (name, values) in all.iter().filter(|(name, _)| !of_file.contains_key(*name)) {
+            let values = values.as_ref().ok_or_else(|| "it lacks the cluster key".to_string());
+            if let Err(why) = values.and_then(|values| self.put_stored(name, values)) {
+                self.written.note_stored(format!("notify.unusable {name}"), &why);
+                self.stored.faults.insert(name.clone(), why);
+            }
+        }
+        self
+    }
+
+    /// Checks one of the cluster's settings, and uses it.
+    pub fn put_stored(&mut self, name: &str, values: &SettingValues) -> Result<(), String> {
+        let setting = SettingName::parse(name)?;
+        let section = match setting {
+            SettingName::Mail | SettingName::Chat(_) => {
+                self.put_recipient(setting, values)?;
+                "notify"
+            }
+            SettingName::Backup => {
+                let mut backup: BackupConfig = setting.section(values)?;
+                if !backup.is_remote() && !backup.dir().is_absolute() {
+                    return Err(
+                        "to: a full path, such as /mnt/backups, or the URL of a bucket".into()
+                    );
+                } else if let Some((_, why)) = backup.check(Path::new(""), true).pop() {
+                    return Err(why);
+                }
+                self.backup = Some(backup);
+                "backup"
+            }
+            SettingName::Token(own) => {
+                let mut token: AdminToken = setting.section(values)?;
+                token.secret.resolve(Path::new(""), true)?;
+                self.admin.tokens.retain(|token| token.name != own);
+                self.admin.tokens.push(token);
+                "admin"
+            }
+        };
+        self.written.note_stored(format!("{section}.stored {name}"), values);
+        self.stored.used.insert(name.into());
+        Ok(())
+    }
+
+    fn put_recipient(
+        &mut self,
+        setting: SettingName<'_>,
+        values: &SettingValues,
+    ) -> Result<(), String> {
+        let mut new = NotifyConfig {
+            console_url: values.get("console_url").cloned(),
+            chats: self.notify.chats.clone(),
+            ..NotifyConfig::default()
+        };
+        if let SettingName::Chat(own) = setting {
+            new.chats.retain(|chat| chat.name != own);
+            new.chats.push(setting.section(values)?);
+        } else {
+            new.mail = Some(setting.section(values)?);
+        }
+        let mut checked = Ok(());
+        new.check(Path::new(""), true, &mut |_, why| checked = Err(why));
+        checked?;
+        let notify = &mut self.notify;
+        notify.console_url = notify.console_url.take().or(new.console_url);
+        (notify.mail, notify.chats) = (new.mail.or(notify.mail.take()), new.chats);
+        Ok(())
+    }
+}

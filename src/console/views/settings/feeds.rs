@@ -1,0 +1,92 @@
+//! The page `settings/feeds`: suppliers and warehouses that send their stock regularly.
+
+use askama::Template;
+use serde::Deserialize;
+
+use super::{SecretPart, remove_if_sure};
+use crate::filters;
+use crate::reply::{self, Done, Outcome, Refusal};
+use crate::views::stock::locations;
+use crate::visit::Visit;
+use client::ApiCall;
+use model::changes::LocationQuery;
+use model::feeds::{FeedDefinition, FeedDetails, FeedOutcome, FeedResult, FeedStatus};
+use model::locations::{LocationChoice, LocationEdit};
+use model::page::ListPage;
+
+#[derive(Template)]
+#[template(path = "settings/feeds.html")]
+struct FeedsPage<'a> {
+    visit: &'a Visit,
+    feeds: ListPage<FeedDetails>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Input {
+    feed: String,
+    url: Option<String>,
+    location: Option<String>,
+    hours: Option<u16>,
+    is_supplier: bool,
+}
+
+pub(super) async fn page(visit: &Visit) -> Outcome {
+    reply::page(
+        "Feeds",
+        &FeedsPage { visit, feeds: visit.fetch(ApiCall::get(&["v1", "feeds"])).await? },
+    )
+}
+
+pub(super) async fn add(visit: &Visit) -> Outcome {
+    let Input { feed, url, location, hours, is_supplier } = visit.input()?;
+    let (path, location) =
+        (["v1", "feeds", feed.trim()], location.as_ref().unwrap_or(&feed).trim());
+    if visit.find::<FeedDetails>(ApiCall::get(&path)).await?.is_some() {
+        return Err(Refusal::new("This name is taken. Choose another."));
+    }
+    let is_known = locations::all(visit, false)
+        .await?
+        .iter()
+        .any(|of| of.location.to_lowercase() == location.to_lowercase());
+    if is_known && !visit.has("sure") {
+        // `Visit::again` would put the feed's URL, which may have a password, into an address.
+        return Err(Refusal::new(
+            "This location exists. Name a new one, or tick “Replace the stock”.",
+        ));
+    }
+    let places = LocationQuery { location: Some(location.into()), locations: None };
+    let definition = FeedDefinition {
+        url,
+        every_s: hours.map(|hours| u64::from(hours) * 3600),
+        places,
+        ..FeedDefinition::default()
+    };
+    let added: FeedDetails = visit.fetch(ApiCall::put(&path).body(&definition)).await?;
+    if is_supplier && !is_known {
+        let kind = LocationEdit { kind: LocationChoice::Supplier.into() };
+        visit.call(ApiCall::put(&["v1", "location-kinds", location]).body(&kind)).await?;
+    }
+    let Some(path) = added.upload_path else {
+        return Ok(Done::new("The feed is added. Its first file is being fetched.").into());
+    };
+    let secret = visit.public_url() + &path;
+    reply::parts(&SecretPart { title: "The address for uploads", secret: &secret })
+}
+
+pub(super) async fn fetch(visit: &Visit) -> Outcome {
+    let Input { feed, .. } = visit.input()?;
+    let FeedResult { status, .. } =
+        visit.fetch(ApiCall::post(&["v1", "feeds", &feed, "files"])).await?;
+    let text = match status.known() {
+        Some(FeedOutcome::Held) => "The file changes a lot, so it waits for your decision.",
+        Some(FeedOutcome::Same) => "The file has not changed.",
+        _ => "The file is applied.",
+    };
+    Ok(Done::new(text).into())
+}
+
+pub(super) async fn remove(visit: &Visit) -> Outcome {
+    let Input { feed, .. } = visit.input()?;
+    remove_if_sure(visit, &format!("feed {feed}"), ApiCall::delete(&["v1", "feeds", &feed])).await
+}
