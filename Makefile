@@ -10,7 +10,7 @@ FUZZ_DIR = $(or $(CARGO_TARGET_DIR),target)/fuzz
 # Most tests wait for sockets and clocks: more of them at once than there are processors.
 test test-fresh: export RUST_TEST_THREADS ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 
-.PHONY: run package test test-long test-fresh test-planted test-plugin test-upgrade chaos check doc lint lint-plugin conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
+.PHONY: run package test test-long test-fresh test-planted test-plugin test-upgrade chaos check doc lint lint-plugin lint-scripts conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
 
 run: ## a whole cluster on loopback with simulated stores; Ctrl-C ends it with a verdict
 	$(CARGO) run --locked -- demo
@@ -68,7 +68,13 @@ lint-plugin: ## syntax, style and undefined variables in the WooCommerce plugin
 	@if command -v phpcs >/dev/null && command -v phpmd >/dev/null; then cd deploy/woocommerce && phpcs && phpmd stockraft text phpmd.xml; \
 	else echo "skipped: phpcs or phpmd is not installed, so the WooCommerce plugin was not linted"; fi
 
-conventions: ## format and licences
+lint-scripts: ## ESLint and TypeScript on the console's scanner, and ESLint on its tests
+	@if command -v npm >/dev/null; then npm install --silent --no-audit --no-fund --prefix tests/lint && \
+	tests/lint/node_modules/.bin/eslint -c tests/lint/eslint.config.js tests/lint/*.js src/console/static/scan.js tests/console/team.test.js && \
+	tests/lint/node_modules/.bin/tsc --noEmit --allowJs --checkJs --strict --skipLibCheck --target es2023 src/console/static/scan.js; \
+	else echo "skipped: npm is not installed, so the scripts were not linted"; fi
+
+conventions: lint-scripts ## format and licences
 	$(CARGO) fmt --all --check
 	$(CARGO) fmt $(FUZZ) --check
 	@if $(CARGO) deny --version >/dev/null 2>&1; then $(CARGO) deny --locked check bans licenses sources && \

@@ -7,8 +7,12 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 
 const STYLE: &str = include_str!("static/console.css");
-const SCRIPT: &str =
-    concat!(include_str!("static/idiomorph.js"), ";\n", include_str!("static/console.js"));
+const SCRIPT: &str = concat!(
+    include_str!("static/idiomorph.js"),
+    ";\n",
+    include_str!("static/console.js"),
+    include_str!("static/scan.js")
+);
 const ICON: &str = include_str!("static/icon.svg");
 
 /// A hash of the files. It is part of their addresses, so that a browser may keep them for good.

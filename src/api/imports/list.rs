@@ -2,18 +2,73 @@
 
 use std::collections::BTreeMap;
 
+use axum::extract::State;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use sheets::list::ListLine;
 use sheets::{Hint, Reading};
 use state::Data;
+use utoipa::{IntoParams, ToSchema};
 
 use super::upload::Upload;
-use crate::Problem;
+use crate::http::extract::{Json, Query};
 use crate::http::view::nearest;
+use crate::{AdminApi, Problem};
 use model::changes::LayoutKind;
+use model::page::{ListPage, PAGE_MAX};
 
 /// Unknown codes for which the nearest SKU is looked for.
 const NEAREST_MAX: u64 = 10;
+
+/// The SKU that a code is, or else those with that barcode.
+fn skus_of(data: &Data, code: &str) -> Vec<String> {
+    match data.sku_named(code) {
+        sku if data.stock.get(sku).is_some() => vec![sku.into()],
+        _ => data.skus_with_barcode(code).iter().map(ToString::to_string).collect(),
+    }
+}
+
+/// The lines to look up.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct ScanQuery {
+    /// Up to 1,000 lines of a list, with a line feed between two.
+    lines: String,
+}
+
+/// The meaning of a line of a list.
+#[derive(Default, Serialize, ToSchema)]
+pub(super) struct ScannedLine {
+    /// Its SKU. Empty for an unknown code or a wrong quantity, and two SKUs if several have the barcode.
+    skus: Vec<String>,
+    name: Option<String>,
+    units: i64,
+}
+
+/// The product and the units of each scanned or typed line, as an import reads it.
+#[utoipa::path(get, path = "/v1/scans", operation_id = "look_up_scans", tag = "changes", params(ScanQuery),
+    responses((status = 200, body = ListPage<ScannedLine>)))]
+pub(super) async fn look_up(
+    State(admin): State<AdminApi>,
+    Query(ScanQuery { lines }): Query<ScanQuery>,
+) -> Result<Json<ListPage<ScannedLine>>, Problem> {
+    if lines.lines().count() > PAGE_MAX {
+        return Err(Problem::bad_request(format!("lines: at most {PAGE_MAX}")));
+    }
+    let read = |line: &str| {
+        let replica = admin.read();
+        let data = replica.state().data();
+        let is_code = |code: &str| !skus_of(data, code).is_empty();
+        let line =
+            sheets::list::read(line.as_bytes(), &is_code, &mut Reading::default()).ok()?.pop()?;
+        let skus: Vec<_> = skus_of(data, &line.code).into_iter().take(2).collect();
+        Some(ScannedLine { name: data.description(skus.first()?).name, skus, units: line.units })
+    };
+    Ok(Json(ListPage {
+        items: lines.lines().map(|line| read(line).unwrap_or_default()).collect(),
+        next: None,
+    }))
+}
 
 /// The file as a table of SKUs and `field`. A file that has a header stays as it is.
 ///
@@ -32,16 +87,14 @@ pub(super) fn as_table(
     {
         return Ok(file);
     }
-    let is_sku = |code: &str| data.stock.get(data.sku_named(code)).is_some();
-    let is_code = |code: &str| is_sku(code) || !data.skus_with_barcode(code).is_empty();
+    let is_code = |code: &str| !skus_of(data, code).is_empty();
     let mut reading = Reading::default();
     let lines = sheets::list::read(file.bytes(), &is_code, &mut reading);
     let mut sums: BTreeMap<String, ListLine> = BTreeMap::new();
     for line in lines.map_err(|fault| file.refusal(&fault))? {
         let code = &line.code;
-        let sku = match data.skus_with_barcode(code).as_slice() {
-            _ if is_sku(code) => Ok(data.sku_named(code).to_string()),
-            [sku] => Ok(sku.to_string()),
+        let sku = match skus_of(data, code).as_slice() {
+            [sku] => Ok(sku.clone()),
             [one, other, ..] => {
                 Err(format!("{one:?} and {other:?} both have the barcode {code:?}; write the SKU"))
             }

@@ -54,7 +54,7 @@ pub use stock::{file_id, movement_input};
 pub use upload::{FILE_BYTES_MAX, WORKBOOK_COMMAND};
 
 pub(crate) const ROUTES: &[Route] = routes! {
-    Read: receipt, receipts, incoming::list;
+    Read: receipt, receipts, incoming::list, list::look_up;
     Stock: layout, stock, receive, incoming::arrived;
     Write: skus, kits, link, listings;
 };

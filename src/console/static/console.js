@@ -387,6 +387,7 @@ document.addEventListener("keydown", (event) => {
 });
 
 document.addEventListener("focusin", ({ target }) => target.matches(".cell > input, .grid input, input[readonly]") && target.select());
+document.addEventListener("click", ({ target }) => target.id === "menu" && (target.ariaExpanded = target.ariaExpanded !== "true"));
 document.addEventListener("click", ({ target }) => target.closest("[data-dismiss]")?.closest(".message").remove());
 
 // The start

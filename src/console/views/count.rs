@@ -5,8 +5,9 @@ use askama::Template;
 use super::{Route, files};
 use crate::reply::{self, Outcome};
 use crate::visit::Visit;
+use client::ApiCall;
 
-pub(super) const ROUTES: &[Route] = routes![page "count" => page];
+pub(super) const ROUTES: &[Route] = routes![page "count" => page, page "count/scans" => scans];
 
 #[derive(Template)]
 #[template(path = "count.html")]
@@ -17,4 +18,9 @@ struct CountPage<'a> {
 
 async fn page(visit: &Visit) -> Outcome {
     reply::page("Count", &CountPage { visit, locations: files::locations(visit).await? })
+}
+
+/// Answers `scan.js`.
+async fn scans(visit: &Visit) -> Outcome {
+    visit.download(ApiCall::get(&["v1", "scans"]).query(&visit.fields()), "scans.json").await
 }

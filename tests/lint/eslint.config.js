@@ -1,0 +1,5 @@
+// `make lint-scripts` names the files.
+import js from "@eslint/js";
+import globals from "globals";
+
+export default [js.configs.recommended, { languageOptions: { globals: globals.browser } }];
