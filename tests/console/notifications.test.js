@@ -2,11 +2,9 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createServer as createHttp } from "node:http";
-import { createServer } from "node:net";
-import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 import { MARKET, order } from "./sender.js";
-import { Node, TOKENS, eventually, file, inspect, open, stop } from "./world.js";
+import { Node, TOKENS, eventually, file, inspect, mailServer, open, stop } from "./world.js";
 
 const CHATS = ["slack", "mattermost", "teams", "discord"];
 const SHOP_WORDS = "Spirit level is locked by the return policy of this sales channel";
@@ -16,16 +14,7 @@ const got = Object.fromEntries(["mail", ...CHATS].map((name) => [name, []]));
 const broken = new Set(["discord", "shop"]);
 let nodes;
 
-const smtp = createServer((socket) => {
-  let mail;
-  socket.on("error", () => {}).write("220 test\r\n");
-  createInterface({ input: socket, crlfDelay: Infinity }).on("error", () => {}).on("line", (line) => {
-    if (mail && line !== ".") return mail.push(line);
-    if (mail) got.mail.push(mail.join("\n").replaceAll("=\n", ""));
-    mail = line === "DATA" ? [] : undefined;
-    socket.write(mail ? "354 go on\r\n" : "250 ok\r\n");
-  });
-});
+const smtp = mailServer(got.mail);
 const http = createHttp(async (request, answer) => {
   const [name, body] = [request.url.split("/")[1], Buffer.concat(await request.toArray()).toString()];
   if (!broken.has(name)) got[name].push(body);

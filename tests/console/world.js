@@ -6,6 +6,7 @@ import { createRequire } from "node:module";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
+import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { chromium } from "playwright-core";
@@ -65,7 +66,21 @@ async function freePort() {
   return port;
 }
 
+/** An SMTP server that adds each mail to a list. */
+export const mailServer = (mails) => createServer((socket) => {
+  let mail;
+  socket.on("error", () => {}).write("220 test\r\n");
+  createInterface({ input: socket, crlfDelay: Infinity }).on("error", () => {}).on("line", (line) => {
+    if (mail && line !== ".") return mail.push(line);
+    if (mail) mails.push(mail.join("\n").replaceAll("=\n", ""));
+    mail = line === "DATA" ? [] : undefined;
+    socket.write(mail ? "354 go on\r\n" : "250 ok\r\n");
+  });
+});
+
 export class Node {
+  token = TOKENS.owner;
+
   /** Starts a node of no cluster. `more` is added to its config. */
   static async start(id = 1, more = "") {
     const node = new Node();
@@ -94,8 +109,19 @@ export class Node {
     return node;
   }
 
+  /** Starts a node as a newcomer does, without a config. `ownerLink` is the link that it prints. */
+  static async firstStart() {
+    const [node, open, admin, peer] = [new Node(), await freePort(), await freePort(), await freePort()];
+    Object.assign(node, { url: `http://127.0.0.1:${admin}`, webhooks: `http://127.0.0.1:${open}` });
+    node.options = ["--public-port", open, "--admin-port", admin, "--peer-port", peer];
+    await node.restart();
+    node.ownerLink = await eventually(() => node.process.output.match(/http:\S+invitation=\S+(?=\n)/)[0]);
+    node.token = node.process.output.match(/STOCKRAFT_TOKEN=(\w+)/)[1];
+    return node;
+  }
+
   async restart() {
-    this.process = start(["serve", "--config", this.config]);
+    this.process = start(["serve", ...(this.options ?? ["--config", this.config])]);
     await eventually(() => fetch(`${this.url}/healthz`).catch(() => assert.fail(this.process.output)));
   }
 
@@ -104,7 +130,7 @@ export class Node {
   }
 
   async api(method, path, body) {
-    const headers = { authorization: `Bearer ${TOKENS.owner}` };
+    const headers = { authorization: `Bearer ${this.token}` };
     const answer = await fetch(this.url + path, { method, headers, body: typeof body === "object" ? JSON.stringify(body) : body });
     const text = await answer.text();
     assert.ok(answer.ok, `${method} ${path}: ${text}`);
@@ -113,7 +139,7 @@ export class Node {
 
   /** Runs a command of the command line, and returns its output. */
   async run(...args) {
-    const env = { ...process.env, STOCKRAFT_NODE: this.url, STOCKRAFT_TOKEN: TOKENS.owner };
+    const env = { ...process.env, STOCKRAFT_NODE: this.url, STOCKRAFT_TOKEN: this.token };
     return (await promisify(execFile)(PROGRAM, args, { env, timeout: 120_000 })).stdout;
   }
 }
@@ -157,8 +183,8 @@ export class Shop {
   }
 }
 
-/** Opens the console in a browser of its own, and signs in. `page.faults` has the errors of its scripts. */
-export async function open(node, token = TOKENS.owner, options = {}) {
+/** Opens a browser of its own. `page.faults` has the errors of its scripts. */
+export async function browse(node, options = {}) {
   const onPath = process.env.PATH.split(delimiter).map((folder) => join(folder, "chromium")).find(existsSync);
   browser ??= await chromium.launch({ executablePath: process.env.CHROMIUM ?? onPath, args: ["--disable-gpu"] });
   const context = await browser.newContext({
@@ -169,8 +195,14 @@ export async function open(node, token = TOKENS.owner, options = {}) {
   page.faults = [];
   page.on("pageerror", (error) => page.faults.push(error.message));
   page.on("console", (line) => /Content.Security.Policy/.test(line.text()) && page.faults.push(line.text()));
+  return page;
+}
+
+/** Opens the console in a browser of its own, and signs in. */
+export async function open(node, token = TOKENS.owner, options = {}) {
+  const page = await browse(node, options);
   await page.goto(`${node.url}/#token=${token}`);
-  await page.getByRole("navigation", { name: "Pages" }).waitFor();
+  await page.locator("#frame").waitFor();
   return page;
 }
 

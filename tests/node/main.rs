@@ -19,4 +19,5 @@ mod repository;
 mod sim;
 mod stock;
 mod support;
+mod team;
 mod webhooks;

@@ -112,8 +112,12 @@ pub(super) async fn list(
     State(admin): State<AdminApi>,
     Query(paging): Query<Paging>,
 ) -> Result<Json<ListPage<IncomingGoods>>, Problem> {
-    let after = paging.cursor.as_deref().map(serde_json::from_str::<(Id, Id)>).transpose();
-    let after = after.map_err(|_| view::no_cursor())?;
+    let position = |cursor| serde_json::from_slice::<(Id, Id)>(&hex::decode(cursor).ok()?).ok();
+    let after = paging
+        .cursor
+        .as_deref()
+        .map(|cursor| position(cursor).ok_or_else(view::no_cursor))
+        .transpose()?;
     let page = admin.look(move |frozen, _| {
         let mut sums: BTreeMap<(Id, Id), (u64, i64)> = BTreeMap::new();
         for_each(&frozen.data, |_, location, reference, more| {
@@ -122,7 +126,7 @@ pub(super) async fn list(
         });
         sums.retain(|key, _| Some(key) > after.as_ref());
         let last = sums.keys().nth(paging.limit() - 1).filter(|_| sums.len() > paging.limit());
-        let next = last.and_then(|last| serde_json::to_string(last).ok());
+        let next = last.and_then(|last| serde_json::to_vec(last).ok()).map(hex::encode);
         let items =
             sums.into_iter().take(paging.limit()).map(|((reference, at), (lines, units))| {
                 let PurchaseTerms { supplier, due } = terms(&frozen.data, &reference);

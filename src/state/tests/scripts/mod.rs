@@ -280,6 +280,9 @@ impl Player {
                 common::live::command(&mut self.node, channel, shown)
             }
             ["close", channel, order, outcome] => close(channel, order, outcome),
+            ["take-back", channel, order, sku, ref units @ ..] => {
+                take_back(channel, order, sku, units)
+            }
             ["reconcile" | "decide" | "opening" | "overrule", ..] => of_drifts(&words),
             ["map", sku, ref listings @ ..] => mapping(sku, listings),
             ["locations", ref names @ ..] => {
@@ -656,4 +659,12 @@ impl Player {
         });
         told.collect()
     }
+}
+
+/// `take-back CHANNEL ORDER SKU sellable=1 damaged=1`
+fn take_back(channel: &str, order: &str, sku: &str, units: &[&str]) -> Command {
+    let [sellable, damaged] =
+        ["sellable", "damaged"].map(|name| option(units, name).map_or(0, |n| n.parse().unwrap()));
+    let goods = state::stock::returns::ReturnedGoods { sku: sku.into(), sellable, damaged };
+    common::ask(state::command::ApiRequest::Return((channel.into(), order.into()), goods))
 }
