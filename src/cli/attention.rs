@@ -121,7 +121,7 @@ fn rows(list: &AttentionList) -> Rows {
             .covered
             .iter()
             .map(|item| format!("  {}{}", item.sentence(str::to_owned), since(item)));
-        parts.push(["Sold twice, and covered by now".into()].into_iter().chain(lines).collect());
+        parts.push(["Oversold, and covered by now".into()].into_iter().chain(lines).collect());
     }
     parts.extend(list.verification.iter().map(|of| vec![of.text.clone()]));
     as_rows(&parts.join(&String::new()))

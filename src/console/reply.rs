@@ -15,7 +15,7 @@ use model::problem::{InputError, ProblemParameters, RequestOption};
 /// The links of the frame: the first part of the path, and the label.
 const SECTIONS: [(&str, &str); 13] = [
     ("stock", "Stock"),
-    ("attention", "Needs you"),
+    ("attention", "Needs attention"),
     ("orders", "Orders"),
     ("receive", "Receive"),
     ("count", "Count"),

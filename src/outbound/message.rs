@@ -35,7 +35,7 @@ struct Section<'a> {
 
 fn link(config: &NotifyConfig) -> String {
     let link = config.console_url.as_ref().map(|url| format!("{url}/console/attention"));
-    link.unwrap_or_else(|| "the page \"Needs you\" of the console".into())
+    link.unwrap_or_else(|| "the page \"Needs attention\" of the console".into())
 }
 
 impl<'a> Message<'a> {

@@ -1,4 +1,4 @@
-// The page "Needs you". Without it, a merchant would read "All is well" above an oversold SKU.
+// The page "Needs attention". Without it, a merchant would read "All is well" above an oversold SKU.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { MARKET, deliver, order } from "./sender.js";
@@ -44,7 +44,7 @@ test("each thing that waits is listed with its cause, the most urgent first", as
   shop.type("set SIM-002 25");
   await shop.shows({ "SIM-002": 25 });
   await node.api("POST", "/v1/channels/woocommerce/reconcile");
-  await Promise.all([receive("MUG", 1), receive("POT", 5), receive("CUP", 12, "Main")]);
+  await Promise.all([receive("MUG", 1), receive("POT", 5), receive("CUP", 12, "Mian")]);
   await node.api("PUT", "/v1/skus/MUG", { name: NAME });
   await order(node, "1001", { MUG: 3 });
   await order(node, "0900", { POT: 2 }, LONG_AGO);
@@ -55,11 +55,11 @@ test("each thing that waits is listed with its cause, the most urgent first", as
 
   await page.reload();
   assert.equal(await page.getByText("All is well").count(), 0);
-  assert.match(await section("Sold twice").innerText(), /<b>כוס<\/b> 12.* \(MUG\) is short by 2 units, for order 1001 of market/);
-  assert.match(await section("Stock that no shop sells").innerText(), /Main, which has 12 units of CUP/);
-  await page.getByRole("link", { name: /Needs you\s*: [56]$/ }).waitFor();
+  assert.match(await section("Oversold").innerText(), /<b>כוס<\/b> 12.* \(MUG\) is short by 2 units, for order 1001 of market/);
+  assert.match(await section("Stock that no shop sells").innerText(), /Mian, which has 12 units of CUP/);
+  await page.getByRole("link", { name: /Needs attention\s*: [56]$/ }).waitFor();
   await inspect(page, "attention");
-  assert.match(await node.run("attention"), /Sold twice \(1\).*\n.*for order 1001 of market/);
+  assert.match(await node.run("attention"), /Oversold \(1\).*\n.*for order 1001 of market/);
 });
 
 test("a person who may only read gets no button", async () => {
@@ -85,10 +85,10 @@ test("an item is snoozed or dismissed, stays in reach, and comes back", async ()
 test("the buttons cure in place, and a covered oversell stays in sight", async () => {
   await cure("Orders that stay open", "It was shipped", "closed as shipped");
   assert.equal((await stock("POT")).on_hand, 3);
-  await cure("Stock that no shop sells", "It is meant so", "one of your locations");
-  await cure("Files that are held", "Book the file", "is booked: 1 row");
+  await cure("Stock that no shop sells", "Keep this location", "one of your locations");
+  await cure("Files that are held", "Apply the file", "is applied: 1 row");
   assert.equal((await stock("POT")).on_hand, 403);
-  await cure("Stock that no shop sells", "It is meant so", "depot is now one of your locations");
+  await cure("Stock that no shop sells", "Keep this location", "depot is now one of your locations");
   await section("Could not be booked").getByRole("button", { name: "Try again" }).click();
   await page.getByText("These messages still cannot be read").waitFor();
   const [letter] = (await node.api("GET", "/v1/topics/deliveries/dead")).items;
@@ -100,9 +100,9 @@ test("the buttons cure in place, and a covered oversell stays in sight", async (
   await cure("Shops that are not updated", "Update again", "Updated again: woocommerce");
   await eventually(async () => assert.deepEqual(await kinds(), ["difference"]));
   await page.reload();
-  await cure("Differences to decide", "The shop is right: book +5", "The difference is booked");
+  await cure("Differences to decide", "The shop is right: apply +5", "The difference is applied");
   assert.equal((await stock("SIM-002")).on_hand, 25);
   await page.getByRole("heading", { name: "All is well" }).waitFor();
   assert.match(await section("covered by now").innerText(), /was short by 2 units, for order 1001 of market/);
-  await page.getByRole("link", { name: "Needs you", exact: true }).waitFor();
+  await page.getByRole("link", { name: "Needs attention", exact: true }).waitFor();
 });

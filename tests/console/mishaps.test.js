@@ -85,9 +85,9 @@ test("a delivery is not booked over one that came since its preview", async () =
   await page.getByLabel("List").fill("JUG 5");
   await page.getByRole("button", { name: "Show the differences" }).click();
   await page.getByLabel("A further delivery").click();
-  await page.getByRole("button", { name: "Book it" }).waitFor();
+  await page.getByRole("button", { name: "Apply" }).waitFor();
   await node.api("POST", "/v1/imports/receipt?reference=PO-1&delivery=delivery+2", "sku,arrived\nJUG,10\n");
-  await page.getByRole("button", { name: "Book it" }).click();
+  await page.getByRole("button", { name: "Apply" }).click();
   await sees(page, "20 units arrived for this order before");
   await page.getByLabel("A further delivery").click();
   await page.route("**/changes/import", async (route) => {
@@ -97,7 +97,7 @@ test("a delivery is not booked over one that came since its preview", async () =
     }
     await route.continue();
   });
-  await page.getByRole("button", { name: "Book it" }).click();
+  await page.getByRole("button", { name: "Apply" }).click();
   await sees(page, "The lines that you scanned meanwhile are still on the list");
   await page.unrouteAll();
   assert.deepEqual([await onHand("JUG"), await page.getByLabel("List").inputValue()], [25, "CUP\n"]);
@@ -125,9 +125,9 @@ test("a file of 50 MB is previewed and booked", async () => {
   await second.goto("changes");
   await second.getByLabel("Upload a file").setInputFiles(file("large.csv", `sku,on_hand,remark\n${rows.join("\n")}\n`));
   const patience = { timeout: 180_000 };
-  await second.getByRole("button", { name: "Book it" }).click(patience);
-  await second.getByText("Booked:").first().waitFor(patience);
-  await sees(second, "Booked: 500 levels up by 1500 units");
+  await second.getByRole("button", { name: "Apply" }).click(patience);
+  await second.getByText("Applied:").first().waitFor(patience);
+  await sees(second, "Applied: 500 levels up by 1500 units");
   await second.close();
 });
 
@@ -136,7 +136,7 @@ test("a count outlasts a reload, a lost majority and the end of its session", as
   await page.getByLabel("List").fill("CUP 4\nMUG 3");
   await page.reload();
   await page.getByRole("button", { name: "Show the differences" }).click();
-  await page.getByRole("button", { name: "Book it" }).waitFor();
+  await page.getByRole("button", { name: "Apply" }).waitFor();
   await other.kill();
   await page.locator("#alarm .note").waitFor();
   const reader = await page.context().newPage();
@@ -151,8 +151,8 @@ test("a count outlasts a reload, a lost majority and the end of its session", as
   await Promise.all([node.restart(), other.restart()]);
   await page.getByLabel("Token").fill(TOKENS.clerk);
   await page.getByRole("button", { name: "Sign in" }).click();
-  await page.getByRole("button", { name: "Book it" }).click();
-  await sees(page, "Booked: 2 levels down");
+  await page.getByRole("button", { name: "Apply" }).click();
+  await sees(page, "Applied: 2 levels down");
   assert.deepEqual([await onHand("CUP"), await onHand("MUG")], [4, 3]);
   await page.goto("count");
   assert.equal(await page.getByLabel("List").inputValue(), "");

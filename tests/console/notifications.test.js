@@ -75,7 +75,7 @@ test("a burst is one message, in which foreign text stays text", async () => {
   await order(nodes[1], "1001\r\nBcc: eve@other.example", { "MUG-1": 1, "MUG-2": 1, "MUG-3": 1, [FOREIGN]: 1 });
   await told("MUG-1 is short", 1, ["mail", "slack", "mattermost", "teams"]);
   const [mail] = about("mail", "MUG-1 is short");
-  assert.match(mail, /^Subject: stockraft needs you: Sold twice \(4\)/m);
+  assert.match(mail, /^Subject: stockraft needs you: Oversold \(4\)/m);
   assert.match(mail, /https:\/\/stock.example\/console\/attention/);
   assert.doesNotMatch(mail, /^Bcc/m);
 });

@@ -106,6 +106,7 @@ task("Ann", "add a product", async () => {
 
 task("Ann", "edit products together", async () => {
   await click(field("Select all"));
+  assert.deepEqual(await page.locator("th.shop").allInnerTexts(), ["shopify"]);
   await inspect(page, "stock-selected");
   await press("Edit selected");
   await page.waitForURL("**/stock/edit?*");

@@ -88,8 +88,8 @@ test("connect a shop", async () => {
 
 task("keep 2 back on eBay", async () => {
   await go("Rules");
-  await type(field("Kept back on ebay"), "2");
-  await sees(page, "ebay: another quantity for 60 listings");
+  await type(field("Safety stock on ebay"), "2");
+  await sees(page, "ebay: 60 listings will change");
   await ebay.shows({ "SIM-002": 20 });
   await inspect(page, "rules");
   await click(role("button", "Save the rule"));
@@ -100,7 +100,7 @@ task("see why a shop shows 0", async () => {
   shopify.type("sell SIM-002 19");
   await ebay.shows({ "SIM-002": 0 });
   await find("sim-002");
-  await sees(page, "ebay shows 0: 1 available, 2 kept back.");
+  await sees(page, "ebay shows 0: 1 available, 2 as safety stock.");
   await sees(page, /Sold 19 20 1 shopify Order \d{4} /);
   await inspect(page, "sku");
   await node.api("POST", "/v1/changes/last/undo");
@@ -109,12 +109,12 @@ task("see why a shop shows 0", async () => {
 
 task("make a 3-pack", async () => {
   await find("SIM-004");
-  await click(page.getByText("Make it a pack"));
+  await click(page.getByText("Make it a bundle"));
   await type(field("Units of a part"), "3");
   await page.keyboard.press("Tab");
   await type(field("SKU of a part"), "SIM-003");
-  await click(role("button", "Save the pack"));
-  await click(role("button", "Count it to 0, and save the pack"));
+  await click(role("button", "Save the bundle"));
+  await click(role("button", "Count it to 0, and save the bundle"));
   await bothShow({ "SIM-004": 6 });
   ebay.type("sell SIM-004 2");
   await shopify.shows({ "SIM-003": 14, "SIM-004": 4 });
@@ -143,7 +143,7 @@ task("receive 50 lines", async () => {
   await click(role("button", "Show the differences"));
   await sees(page, "50 levels up by 1200 units");
   await inspect(page, "receive");
-  await click(role("button", "Book it"));
+  await click(role("button", "Apply"));
   await bothShow({ "SIM-011": 44, "SIM-060": 44 });
 });
 
@@ -153,7 +153,7 @@ task("receive a further delivery", async () => {
   await type(field("List"), "SIM-011 24");
   await click(role("button", "Show the differences"));
   await click(field("A further delivery"));
-  await click(role("button", "Book it"));
+  await click(role("button", "Apply"));
   await bothShow({ "SIM-011": 68, "SIM-060": 44 });
 });
 
@@ -175,9 +175,9 @@ task("count stock", async () => {
   await page.keyboard.press("Enter");
   await click(role("button", "Show the differences"));
   await sees(page, "SIM-005 at main 20 3 −17");
-  await sees(page, "17 counted, and 10 booked since then");
+  await sees(page, "17 counted, and 10 recorded since then");
   await inspect(page, "count");
-  await click(role("button", "Book it"));
+  await click(role("button", "Apply"));
   await bothShow({ "SIM-005": 3, "SIM-006": 27, "SIM-007": 20 });
 });
 
@@ -188,7 +188,7 @@ task("upload a file with unusual columns", async () => {
   await field("On hand").selectOption("Left");
   await sees(page, "2 levels down by 40 units");
   await inspect(page, "changes");
-  await click(role("button", "Book it"));
+  await click(role("button", "Apply"));
   await bothShow({ "SIM-007": 0, "SIM-008": 0 });
 });
 
@@ -209,9 +209,9 @@ task("see what was oversold", async () => {
   ebay.type("sell SIM-009 3");
   await has("SIM-009", "shortfall", 3);
   const [order] = (await node.api("GET", "/v1/shortfalls")).items[0].orders;
-  await sees(page, "3 sold twice");
+  await sees(page, "3 oversold");
   await inspect(page, "stock");
-  await go("Needs you");
+  await go("Needs attention");
   await sees(page, new RegExp(`SIM-009.*${order.order}`));
   assert.equal(await page.getByText("All is well").count(), 0);
   await go("Shops");

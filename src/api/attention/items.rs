@@ -21,7 +21,7 @@ pub(super) const EXAMPLES_MAX: usize = 3;
 pub(super) fn group(kind: AttentionKind) -> AttentionGroup {
     let (title, command) = match kind {
         AttentionKind::NoMajority => ("Nothing can be booked", "cluster status"),
-        AttentionKind::Oversold => ("Sold twice", "stock shortfalls"),
+        AttentionKind::Oversold => ("Oversold", "stock shortfalls"),
         AttentionKind::ShopDown => ("Shops that cannot be reached", "channel status CHANNEL"),
         AttentionKind::Credentials => ("Shops that refuse the credentials", "channel connect CHANNEL"),
         AttentionKind::NotUpdated => ("Shops that are not updated", "channel resume CHANNEL"),

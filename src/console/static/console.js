@@ -306,7 +306,7 @@ function saveDraft(form) {
   try {
     localStorage.setItem(draftKey(form), JSON.stringify(Object.fromEntries(draftFields(form).map((field) => [field.name, field.value]))));
   } catch {
-    say("This browser cannot keep so much input. Do not reload the page before you have booked it.", true);
+    say("This browser cannot keep so much input. Do not reload the page before you have applied it.", true);
   }
 }
 

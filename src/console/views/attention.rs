@@ -140,7 +140,7 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
         Action::DecideDrift => {
             let units = item.units.unwrap_or_default();
             let side = if item.location.is_some() { "ERP" } else { "shop" };
-            let accept = format!("The {side} is right: book {}{}", if units > 0 { "+" } else { "" }, grouped(units));
+            let accept = format!("The {side} is right: apply {}{}", if units > 0 { "+" } else { "" }, grouped(units));
             let always = Button { is_action: true, ..link("Accept future edits", "channels/edits", &[channel, ("set.edits", "accept")]) };
             let always = item.parameters.contains_key("overwritten").then_some(always);
             [action(&accept, "difference", &[drift, yes]), action("The stock is right", "difference", &[drift, no])]
@@ -149,7 +149,7 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
         Action::DecideDrifts => vec![link("Review the edits", "channels/edits", &[channel])],
         Action::DecideFeed => {
             let since = ("since", item.since.as_deref().unwrap_or_default());
-            vec![action("Book the file", "feed", &[feed, since, yes]), action("Drop it", "feed", &[feed, since, no])]
+            vec![action("Apply the file", "feed", &[feed, since, yes]), action("Drop it", "feed", &[feed, since, no])]
         }
         Action::OpenFeed => vec![link("See the changes", "changes", &[])],
         Action::OpenChange => {
@@ -168,7 +168,7 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
         Action::ListBackorders => vec![link("See the listings", "channels/backorders", &[channel])],
         Action::Count => vec![link("Count stock", "count", &[]), shop],
         Action::GoLive => vec![link("Go live", "channels/live", &[channel]), shop],
-        Action::KeepLocation => vec![action("It is meant so", "location", &[location, yes]), link("Set its kind", "stock/locations", &[]), goods],
+        Action::KeepLocation => vec![action("Keep this location", "location", &[location, yes]), link("Set its kind", "stock/locations", &[]), goods],
         Action::ListLocations => vec![link("Open Locations", "stock/locations", &[])],
         Action::Audit => vec![Button { is_action: true, ..link("Audit again", "audit/start", &[channel]) }],
         Action::TestMessage => vec![action("Try again", "test", &[])],
@@ -213,7 +213,7 @@ async fn list(visit: &Visit) -> Outcome {
     let hidden = hidden && !list.hidden.is_empty();
     let lacks_backups = super::settings::lacks_backups(visit).await?;
     page(
-        "Needs you",
+        "Needs attention",
         &AttentionPage { list, kind, hidden, lacks_backups, may_write: visit.may_write() },
     )
 }
@@ -252,7 +252,7 @@ async fn decide(visit: &Visit) -> Outcome {
     }
     let Input { drift, accept } = visit.input()?;
     let (verb, done) = if accept {
-        ("accept", "The difference is booked.")
+        ("accept", "The difference is applied.")
     } else {
         ("reject", "The stock stays as it is.")
     };
@@ -282,7 +282,7 @@ async fn feed(visit: &Visit) -> Outcome {
     }
     let booked: FeedResult = visit.fetch(ApiCall::post(&["v1", "feeds", &feed, "accept"])).await?;
     let (rows, change) = booked.import.map_or((0, None), |import| (import.rows, import.change));
-    let done = Done::new(format!("The file of {feed} is booked: {}.", counted(rows, "row")));
+    let done = Done::new(format!("The file of {feed} is applied: {}.", counted(rows, "row")));
     Ok(super::changes::undoable(done, change).into())
 }
 

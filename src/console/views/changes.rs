@@ -41,7 +41,7 @@ fn kind(change: &ChangeDetails) -> &str {
         Some(ChangeType::Listings) => "Links",
         Some(ChangeType::Policies) => "Rules",
         Some(ChangeType::Skus) => "Names",
-        Some(ChangeType::Kits) => "Packs",
+        Some(ChangeType::Kits) => "Bundles",
         Some(ChangeType::Live) => "Going live",
         None => change.kind.name(),
     }
@@ -64,7 +64,7 @@ struct ChangesPage<'a> {
 async fn list(visit: &Visit) -> Outcome {
     let paging = Paging { limit: Some(ROWS), cursor: visit.input::<Older>()?.older };
     let changes = visit.fetch(ApiCall::get(&["v1", "changes"]).query(&paging)).await?;
-    let (locations, shops) = (files::locations(visit).await?, channels::all(visit).await?);
+    let (locations, shops) = (files::locations(visit).await?, channels::in_use(visit).await?);
     reply::page("Changes", &ChangesPage { visit, locations, shops, changes })
 }
 

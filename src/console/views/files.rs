@@ -107,7 +107,7 @@ fn label(field: &str) -> String {
     match field {
         "sku" => "SKU".into(),
         "id" => "Id".into(),
-        "kit" => "Pack".into(),
+        "kit" => "Bundle".into(),
         "component" => "Part".into(),
         "channel" => "Shop".into(),
         "expected" => "Ordered".into(),
@@ -168,10 +168,10 @@ impl ImportForm {
             (Some(file), true) => Ok((file.name.clone(), file.bytes.clone())),
             (None, false) => Ok((name.into(), self.list.clone().into())),
             (Some(_), false) => Err(Refusal::new(
-                "There is a list and a file. Empty the list, or book one after the other.",
+                "There is a list and a file. Empty the list, or apply one after the other.",
             )),
             (None, true) => Err(Refusal::new(
-                "There is nothing to book yet. Fill in the list, or choose a file.",
+                "There is nothing to apply yet. Fill in the list, or choose a file.",
             )),
         }
     }
@@ -276,9 +276,9 @@ impl ImportForm {
 
     fn done(&self, imported: &Imported) -> Done {
         let (Some(id), Some(preview)) = (imported.change, &imported.preview) else {
-            return Done::new("The stock had all of this already, so nothing was booked.");
+            return Done::new("The stock had all of this already, so nothing was recorded.");
         };
-        let mut text = format!("Booked: {}", sentence(&preview.summary));
+        let mut text = format!("Applied: {}", sentence(&preview.summary));
         if imported.bad + imported.refused > 0 {
             let rows = counted(imported.bad + imported.refused, "row");
             text = format!("{text}\nLeft out: {rows}.\n{}", imported.faults.join("\n"));

@@ -19,7 +19,7 @@ pub(super) const ROUTES: &[Route] = routes![page "rules" => page, action "rules"
 /// The pattern of all SKUs.
 const ALL: &str = "*";
 /// The label of the only field of a shop that takes more than a number.
-const KEPT_BACK: &str = "Kept back";
+const KEPT_BACK: &str = "Safety stock";
 const PREORDERS: &str = "preorders";
 
 /// A value of a policy, as the API writes it.

@@ -25,6 +25,7 @@ use model::channels::{ChannelDetails, PauseRequestBody, RefusedListing};
 use model::conditions::{Code, Severity};
 use model::connect::ConnectionDetails;
 use model::manage::{ChannelEdit, CloseRequest, MissingChannels};
+use model::orders::OrderSummary;
 use model::page::{ListPage, PAGE_MAX, Paging};
 
 pub(super) const ROUTES: &[Route] = routes![
@@ -84,6 +85,21 @@ pub(super) async fn all(visit: &Visit) -> Result<Vec<ChannelDetails>, Refusal> {
     let call =
         ApiCall::get(&["v1", "channels"]).query(&Paging { limit: Some(PAGE_MAX), cursor: None });
     Ok(visit.fetch::<ListPage<ChannelDetails>>(call).await?.items)
+}
+
+/// All shops, without the channel `demo` of a first start while it has neither an API nor an order.
+pub(super) async fn in_use(visit: &Visit) -> Result<Vec<ChannelDetails>, Refusal> {
+    let mut shops = all(visit).await?;
+    let is_demo = |shop: &ChannelDetails| {
+        shop.name == "demo" && !shop.definition.pushes && !shop.definition.fetches
+    };
+    if shops.iter().any(is_demo) {
+        let query = [("channel", "demo"), ("status", "all"), ("sort", "newest"), ("limit", "1")];
+        let orders: ListPage<OrderSummary> =
+            visit.fetch(ApiCall::get(&["v1", "orders"]).query(&query)).await?;
+        shops.retain(|shop| !is_demo(shop) || !orders.items.is_empty());
+    }
+    Ok(shops)
 }
 
 /// The state of a shop whose calls fail or stand still.
@@ -154,7 +170,7 @@ struct ShopsPage<'a> {
 async fn list(visit: &Visit) -> Outcome {
     let MissingChannels { missing } =
         visit.fetch(ApiCall::get(&["v1", "config", "channels"])).await?;
-    reply::page("Shops", &ShopsPage { visit, shops: all(visit).await?, missing })
+    reply::page("Shops", &ShopsPage { visit, shops: in_use(visit).await?, missing })
 }
 
 #[derive(Template)]

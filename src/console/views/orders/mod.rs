@@ -15,7 +15,7 @@ use model::orders::{
     ClosingOutcome, OrderClosing, OrderDetails, OrderFilters, OrderSort, OrderStatus, OrderSummary,
     OrderWay, ReturnDetails, ReturnRequest,
 };
-use model::page::{ListPage, PAGE_MAX, Paging};
+use model::page::{ListPage, Paging};
 use model::{Named as _, OpenEnum};
 
 pub(super) const ROUTES: &[Route] = routes![
@@ -114,9 +114,8 @@ async fn list(visit: &Visit) -> Outcome {
     let paging = Paging { limit: Some(PAGE_ORDERS), cursor: given(&input.cursor) };
     let orders =
         visit.fetch(ApiCall::get(&["v1", "orders"]).query(&filters).query(&paging)).await?;
-    let all = Paging { limit: Some(PAGE_MAX), cursor: None };
-    let shops: ListPage<_> = visit.fetch(ApiCall::get(&["v1", "channels"]).query(&all)).await?;
-    reply::page("Orders", &OrdersPage { input, shops: shops.items, orders })
+    let shops = super::channels::in_use(visit).await?;
+    reply::page("Orders", &OrdersPage { input, shops, orders })
 }
 
 #[derive(Deserialize)]

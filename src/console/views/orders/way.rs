@@ -67,7 +67,7 @@ pub(super) fn steps(way: &OrderWay) -> Vec<Step> {
 
 fn booking(event: &OrderEvent) -> Step {
     let title = match event.kind.known() {
-        Some(MovementType::Sale) => "Booked as sold",
+        Some(MovementType::Sale) => "Sale recorded",
         Some(MovementType::Cancellation) => "Put back on sale",
         Some(MovementType::Fulfilment) => "Left the stock",
         Some(MovementType::Return) => "Came back",
@@ -96,7 +96,7 @@ fn told(channel: &ToldChannel, sale: &OrderEvent) -> Step {
         return Step { tone: "good", title, detail, ..Step::default() };
     } else if let Some(time) = &channel.shown_by {
         let delay =
-            between(&sale.time, time).map(|delay| format!("at most {delay} after the booking"));
+            between(&sale.time, time).map(|delay| format!("at most {delay} after it was recorded"));
         return Step::done(
             format!("{shop} showed the new quantity"),
             time,

@@ -194,11 +194,11 @@ async fn components(visit: &Visit) -> Result<Vec<Component>, Refusal> {
     for (each, part) in visit.values("each").into_iter().zip(visit.values("part")) {
         if !each.trim().is_empty() && part.trim().is_empty() {
             return Err(Refusal::new(format!(
-                "Name the SKU of which the pack has {}.",
+                "Name the SKU of which the bundle has {}.",
                 each.trim()
             )));
         } else if !part.trim().is_empty() {
-            // The API would create a misspelt SKU, and the pack would be sold out.
+            // The API would create a misspelt SKU, and the bundle would be sold out.
             let sku = current(visit, &part).await?.sku;
             components.push(Component { sku, quantity: whole("Units", &each)? });
         }
@@ -215,7 +215,7 @@ pub(super) async fn kit(visit: &Visit) -> Outcome {
     let now = recipe(&visit.fetch(ApiCall::get(&["v1", "skus", sku])).await?);
     if now != form.was && now != recipe(&wanted) && !form.overwrite {
         let why = format!(
-            "Somebody has changed the pack to “{}” while you were typing. Nothing was saved.",
+            "Somebody has changed the bundle to “{}” while you were typing. Nothing was saved.",
             isolated(&now)
         );
         return Err(conflict(why).offer("Save mine anyway", visit.again("overwrite")));
@@ -226,9 +226,9 @@ pub(super) async fn kit(visit: &Visit) -> Outcome {
     if !own.is_empty() && !form.empty {
         let units = counted(stock.total.on_hand, "unit");
         let why = format!(
-            "{name} has {units} of its own, and a pack has none. If these are packed goods, add them to the parts afterwards."
+            "{name} has {units} of its own, and a bundle has none. If these are packed goods, add them to the parts afterwards."
         );
-        return Err(conflict(why).offer("Count it to 0, and save the pack", visit.again("empty")));
+        return Err(conflict(why).offer("Count it to 0, and save the bundle", visit.again("empty")));
     }
     let book = async |sign: i64, reason: &str| {
         for (location, level) in &own {
@@ -245,15 +245,15 @@ pub(super) async fn kit(visit: &Visit) -> Outcome {
         }
         Ok::<(), Refusal>(())
     };
-    book(-1, "It becomes a pack").await?;
+    book(-1, "It becomes a bundle").await?;
     if let Err(refusal) = visit.call(ApiCall::put(&["v1", "skus", sku]).body(&wanted)).await {
-        book(1, "It did not become a pack").await?;
+        book(1, "It did not become a bundle").await?;
         return Err(refusal);
     }
     let text = if is_kit {
-        format!("{name} is a pack of {}.", isolated(&recipe(&wanted)))
+        format!("{name} is a bundle of {}.", isolated(&recipe(&wanted)))
     } else {
-        format!("{name} is no pack.")
+        format!("{name} is no bundle.")
     };
     Ok(Done::new(text).into())
 }

@@ -52,7 +52,7 @@ const FILTERS: [(&str, &str); 6] = [
     ("", "All"),
     ("out", "Out of stock"),
     ("low", "Low"),
-    ("oversold", "Sold twice"),
+    ("oversold", "Oversold"),
     ("unlinked", "In no shop"),
     ("archived", "With archived"),
 ];
@@ -133,7 +133,7 @@ async fn list(visit: &Visit) -> Outcome {
         }
     }
     let shops =
-        channels::all(visit).await?.into_iter().map(|shop| shop.name).take(SHOPS_MAX).collect();
+        channels::in_use(visit).await?.into_iter().map(|shop| shop.name).take(SHOPS_MAX).collect();
     reply::page("Stock", &StockPage { visit, wanted, shops, locations, skus })
 }
 

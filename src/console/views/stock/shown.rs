@@ -10,7 +10,7 @@ pub(super) struct Shown {
     pub(super) explained: Explained,
     /// Such as "shows 0".
     pub(super) fact: String,
-    /// Such as "1 available, 2 kept back".
+    /// Such as "1 available, 2 as safety stock".
     pub(super) why: String,
     pub(super) is_closed: bool,
 }
@@ -69,7 +69,7 @@ fn reasons(explained: &Explained, stock: &StockDetails, is_closed: bool) -> Vec<
         }),
         some(step("preorders").unwrap_or(0), "more as pre-orders"),
         step("target").map(|_| format!("its share is {}", grouped(share))),
-        some(kept_back, "kept back"),
+        some(kept_back, "as safety stock"),
         bound,
         some(unheard, "gone from the shop without an order yet"),
         some(held, "held for unpaid orders"),
