@@ -30,7 +30,7 @@ const ORDERS_TIME: Duration = Duration::from_secs(90);
 const PATIENCE: Duration = Duration::from_secs(600);
 
 /// The pages below `/console/`.
-const PAGES: [&str; 36] = [
+const PAGES: [&str; 41] = [
     "stock",
     "stock?filter=out",
     "stock?filter=low",
@@ -56,6 +56,11 @@ const PAGES: [&str; 36] = [
     "count",
     "reorder",
     "reorder?days=90",
+    "reorder/purchase",
+    "stock?location=main",
+    "stock/edit?sku=SKU-0000007",
+    "people",
+    "settings",
     "changes",
     "changes/change?id=CHANGE",
     "channels",
