@@ -29,7 +29,7 @@ enum SettingCommand {
     Set {
         /// mail, backup, chat.NAME or token.NAME.
         name: String,
-        /// Its changed values. An empty one removes the key. env:NAME and file:PATH are read on this computer.
+        /// Its changed values. An empty one removes the key. `env:NAME` and `file:PATH` are read on this computer.
         #[arg(required = true, value_name = "KEY=VALUE", value_parser = pair)]
         values: Vec<(String, String)>,
     },

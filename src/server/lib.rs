@@ -137,7 +137,6 @@ pub fn listen_cure(error: &std::io::Error) -> &'static str {
 impl Node {
     /// Starts a node. It answers webhooks with 503 until it is part of a cluster.
     pub async fn start(config: Config) -> Result<Self, StartError> {
-        let is_new_cluster = FirstStart::noted(&config.node.data_dir) == Some(FirstStart::Found);
         let config = Arc::new(config);
         let (dir, data_dir) = (&config.node.data_dir, DataDir::claim(&config)?);
         let clock_watch = ClockWatch::open(dir);
@@ -168,8 +167,6 @@ impl Node {
         let follow = data_dir.follow_version(member.clone(), inbox.clone());
         task::spawn_in(&tasks, stop().run_until_cancelled_owned(follow));
         task::spawn_in(&tasks, inbox::deferred::run(inbox.clone(), member.clone(), stop()));
-        let enter = enter_cluster(Arc::clone(&config), raft.clone());
-        task::spawn_in(&tasks, stop().run_until_cancelled_owned(enter));
         let (on_time, counts) = (Arc::clone(&clock), Arc::clone(&measures));
         let escrow = Escrow::new(member.clone(), inbox.clone(), on_time, raft.removed(), counts);
         task::spawn_in(&tasks, escrow.clone().run(stop()));
@@ -192,10 +189,7 @@ impl Node {
             attention: api::attention::AttentionCache::default(),
             is_stopping: Arc::default(),
         };
-        if is_new_cluster {
-            let invite = first_start::invite_owner(admin.clone().into());
-            task::spawn_in(&tasks, stop().run_until_cancelled_owned(invite));
-        }
+        task::spawn_in(&tasks, stop().run_until_cancelled_owned(enter_cluster(admin.clone())));
         let is_stopping = Arc::clone(&admin.is_stopping);
         let parts = NodeParts::start(admin.into(), clock, public, api, tasks.clone(), stop()).await;
         let parts = Arc::new(parts);
@@ -249,8 +243,13 @@ impl Node {
 }
 
 /// Makes this node the member that its files describe.
-async fn enter_cluster(config: Arc<Config>, raft: Raft) {
+async fn enter_cluster(admin: AdminParts) {
+    let (config, raft) = (Arc::clone(&admin.config), admin.raft.clone());
+    let step = FirstStart::noted(&config.node.data_dir);
     FirstStart::take(config.node.data_dir.clone(), raft.clone(), config.member()).await;
+    if step == Some(FirstStart::Found) {
+        first_start::invite_owner(admin.into()).await;
+    }
     members::follow_address(raft, config.member()).await;
 }
 

@@ -340,9 +340,8 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
             show(&target, &all, |all| table!(&all.items, [reference, time, lines, arrived, open]));
         }
         StockCommand::Receipt { reference: Some(reference), target } => {
-            let receipt =
-                ask::<ReceiptDetails>(&target, ApiCall::get(&["v1", "receipts", &reference]))
-                    .await?;
+            let call = ApiCall::get(&["v1", "receipts", &reference]);
+            let receipt = ask::<ReceiptDetails>(&target, call).await?;
             show(&target, &receipt, |receipt| import::receipt_lines(&receipt.lines));
         }
         StockCommand::Adjust(change) => {
@@ -431,7 +430,7 @@ async fn send_checked(
     let client = client(target)?;
     match client.fetch_json(&call.clone().query(&MovementsQuery { unless_large: true })).await {
         Err(ClientError::Refused { status: StatusCode::UNPROCESSABLE_ENTITY, detail, .. }) => {
-            say_error(&format!("check this: {}", cell(&detail)))
+            say_error(&format!("check this: {}", cell(&detail)));
         }
         // A node of release 0.3 refuses the parameter.
         Err(ClientError::Refused { status: StatusCode::BAD_REQUEST, .. }) => {}
