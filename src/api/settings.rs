@@ -65,13 +65,13 @@ async fn put(
     if edits.get("server").is_some_and(|server| values.get("server") != Some(server)) {
         values.remove("password");
     }
-    values.extend(edits);
-    values.retain(|_, value| !value.is_empty());
     for (secret, user) in [("password", "user"), ("s3.secret_access_key", "s3.access_key_id")] {
-        if !values.contains_key(user) {
+        if edits.get(user).is_some_and(String::is_empty) {
             values.remove(secret);
         }
     }
+    values.extend(edits);
+    values.retain(|_, value| !value.is_empty());
     let mut token = None;
     if let SettingName::Token(own) = setting {
         if admin.read().state().data().people.named(own).is_some() {

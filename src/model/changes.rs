@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::orders::CountedOrders;
+use crate::orders::{CountedOrders, OrderedProduct};
 use crate::{OpenEnum, named_enum};
 
 /// A request that may be for a preview.
@@ -291,7 +291,7 @@ pub struct ReceiptDetails {
 }
 
 /// The goods of one purchase order or transfer that are on their way to one location.
-#[derive(Deserialize, Serialize, ToSchema)]
+#[derive(Default, Deserialize, Serialize, ToSchema)]
 pub struct IncomingGoods {
     /// Empty for movements that named none.
     pub reference: String,
@@ -303,6 +303,8 @@ pub struct IncomingGoods {
     /// The number of SKUs.
     pub lines: u64,
     pub units: i64,
+    /// Up to 50 of the SKUs, each with its incoming units.
+    pub products: Vec<OrderedProduct>,
 }
 
 /// The incoming goods that have all arrived.

@@ -123,6 +123,7 @@ task("Ann", "edit products together", async () => {
 task("Ann", "get low stock by mail", async () => {
   await follow("Settings");
   await fill({ "Send to": "ann@shop.example", "Sender's address": "stock@shop.example", "SMTP server": host(smtp) });
+  await fill({ "Low-stock digest at": "0 0 29 2 *" });
   await press("Save mail");
   await sees(page, "Saved for all servers");
   await press("Send a test message");
@@ -267,4 +268,6 @@ task("Ann", "change the password", async () => {
   await fill({ "Your name": "ann", Password: "battery staple" });
   await press("Sign in");
   await sees(page, "Ann Sign out");
+  // The node has restarted since the digest.
+  assert.equal(mails.filter((mail) => mail.includes("Sold out")).length, 1);
 });

@@ -16,7 +16,11 @@ use crate::http::extract::{Json, Query};
 use crate::http::view;
 use crate::{AdminApi, Problem, changes};
 use model::changes::{ArrivalQuery, ImportQuery, Imported, IncomingGoods, ReceiptQuery};
+use model::orders::OrderedProduct;
 use model::page::{ListPage, Paging};
+
+/// SKUs that an item of the list names.
+const PRODUCTS_MAX: usize = 50;
 
 /// The terms of a purchase order, from its last file that is not undone.
 pub(super) fn terms(data: &Data, reference: &str) -> PurchaseTerms {
@@ -119,26 +123,23 @@ pub(super) async fn list(
         .map(|cursor| position(cursor).ok_or_else(view::no_cursor))
         .transpose()?;
     let page = admin.look(move |frozen, _| {
-        let mut sums: BTreeMap<(Id, Id), (u64, i64)> = BTreeMap::new();
-        for_each(&frozen.data, |_, location, reference, more| {
-            let (lines, units) = sums.entry((reference, location.clone())).or_default();
-            (*lines, *units) = (*lines + 1, units.saturating_add(more));
+        let mut sums: BTreeMap<(Id, Id), IncomingGoods> = BTreeMap::new();
+        for_each(&frozen.data, |sku, location, reference, units| {
+            let sum = sums.entry((reference, location.clone())).or_default();
+            (sum.lines, sum.units) = (sum.lines + 1, sum.units.saturating_add(units));
+            if sum.products.len() < PRODUCTS_MAX {
+                let name = frozen.data.description(sku).name;
+                sum.products.push(OrderedProduct { sku: sku.to_string(), name, units });
+            }
         });
         sums.retain(|key, _| Some(key) > after.as_ref());
         let last = sums.keys().nth(paging.limit() - 1).filter(|_| sums.len() > paging.limit());
         let next = last.and_then(|last| serde_json::to_vec(last).ok()).map(hex::encode);
-        let items =
-            sums.into_iter().take(paging.limit()).map(|((reference, at), (lines, units))| {
-                let PurchaseTerms { supplier, due } = terms(&frozen.data, &reference);
-                IncomingGoods {
-                    reference: reference.into(),
-                    location: at.into(),
-                    supplier,
-                    due,
-                    lines,
-                    units,
-                }
-            });
+        let items = sums.into_iter().take(paging.limit()).map(|((reference, at), mut sum)| {
+            sum.products.sort_by(|one, other| one.sku.cmp(&other.sku));
+            let PurchaseTerms { supplier, due } = terms(&frozen.data, &reference);
+            IncomingGoods { reference: reference.into(), location: at.into(), supplier, due, ..sum }
+        });
         Ok(ListPage { items: items.collect(), next })
     });
     page.await.map(Json)

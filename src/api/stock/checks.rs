@@ -48,8 +48,8 @@ impl MovementChecks {
         Ok(Self { known: known.await?, doubts: Vec::new() })
     }
 
-    /// Notes the doubts about a movement, and gives its locations the ledger's spelling. Says so if that changes one.
-    pub(super) fn check(&mut self, data: &Data, movement: &mut MovementRequest) -> Option<String> {
+    /// Gives the locations of a movement the ledger's spelling, and says so if that changes one. A new one is a doubt.
+    pub(super) fn respell(&mut self, movement: &mut MovementRequest) -> Option<String> {
         let mut note = None;
         for name in [&mut movement.location].into_iter().chain(&mut movement.to_location) {
             let Some(known) = self.known.as_ref().filter(|known| !known.contains(name)) else {
@@ -64,16 +64,17 @@ impl MovementChecks {
                 self.doubts.push(format!("the location {name:?} is new{near}"));
             }
         }
-        // A repetition would be compared with its own result.
-        if data.booked.get(&movement.key).is_none() {
-            self.doubts.extend(implausible(data, movement));
-        }
         note
     }
 }
 
-fn implausible(data: &Data, movement: &MovementRequest) -> Option<String> {
+/// The doubt about the quantity of a movement.
+pub(super) fn implausible(data: &Data, movement: &MovementRequest) -> Option<String> {
     let MovementRequest { kind, sku, location, quantity, count, .. } = movement;
+    // A repetition would be compared with its own result.
+    if data.booked.get(&movement.key).is_some() {
+        return None;
+    }
     let level = data.level(sku, location).unwrap_or_default();
     if *kind == MovementKind::Transfer {
         let available = level.available();

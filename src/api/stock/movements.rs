@@ -9,7 +9,7 @@ use state::ledger::MovementKind;
 use state::limits::{NAME_LEN_MAX, REQUEST_MOVEMENTS_MAX};
 use state::{Data, MovementOutcome};
 
-use super::checks::MovementChecks;
+use super::checks::{MovementChecks, implausible};
 use crate::http::extract::{Json, Query, RequestBody};
 use crate::{AdminApi, Problem, orders};
 use base::clock;
@@ -56,7 +56,10 @@ pub(crate) async fn post(
         let replica = admin.read();
         let data = replica.state().data();
         let mut checked = check(asked, &main, data);
-        notes.push(checked.as_mut().ok().and_then(|movement| checks.check(data, movement)));
+        notes.push(checked.as_mut().ok().and_then(|movement| checks.respell(movement)));
+        if let Some(movement) = checked.as_ref().ok().filter(|_| unless_large) {
+            checks.doubts.extend(implausible(data, movement));
+        }
         let count = checked.as_ref().ok().filter(|checked| checked.count.is_some());
         counts.push(count.map(|count| (count.sku.clone(), count.location.clone())));
         wrong.push(checked.as_ref().err().cloned());

@@ -43,8 +43,8 @@ function parse(html) {
 }
 
 // A form keeps its hidden fields too, so that the server learns which numbers the person saw.
-function isInUse(node) {
-  if (node.matches?.(".pick > input")) return true;
+function isInUse(node, fresh) {
+  if (node.matches?.(".pick > input")) return node.value === fresh.value;
   if (node.tagName !== "FORM") return false;
   const isTyping = node.contains(document.activeElement) && document.activeElement.matches("input, select, textarea");
   return isTyping || node.matches("[data-changed], [data-start], [aria-busy]");
@@ -53,7 +53,7 @@ function isInUse(node) {
 function morph(old, fresh) {
   Idiomorph.morph(old, fresh, {
     callbacks: {
-      beforeNodeMorphed: (node) => !isInUse(node),
+      beforeNodeMorphed: (node, fresh) => !isInUse(node, fresh),
       beforeNodeRemoved: (node) => !(node.id && node.querySelector("form[data-changed]")),
       beforeAttributeUpdated: (name) => name !== "open",
     },
