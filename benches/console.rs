@@ -30,7 +30,7 @@ const ORDERS_TIME: Duration = Duration::from_secs(90);
 const PATIENCE: Duration = Duration::from_secs(600);
 
 /// The pages below `/console/`.
-const PAGES: [&str; 41] = [
+const PAGES: [&str; 42] = [
     "stock",
     "stock?filter=out",
     "stock?filter=low",
@@ -60,6 +60,7 @@ const PAGES: [&str; 41] = [
     "stock?location=main",
     "stock/edit?sku=SKU-0000007",
     "people",
+    "overview",
     "settings",
     "changes",
     "changes/change?id=CHANGE",

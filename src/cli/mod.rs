@@ -7,7 +7,7 @@
 //! | `channel` | `channel`, `policy`, `drift`, `plan` |
 //! | `import` | commands that send files; `change`, `feed` |
 //! | `cluster` | `cluster`, `setup`, `join`, `cert`, `check`, `doctor` |
-//! | `order`, `queue`, `attention`, `audit`, `user`, `setting`, `sim_marketplace` | the command of the same name |
+//! | `order`, `queue`, `attention`, `audit`, `report`, `user`, `setting`, `sim_marketplace` | the command of the same name |
 //! | `manual` | `completions`, `man` |
 //! | `ask`, `output`, `logging` | shared: requests to a node, tables and JSON, the log |
 //!
@@ -24,6 +24,7 @@ mod manual;
 mod order;
 mod output;
 mod queue;
+mod report;
 mod serve;
 mod setting;
 mod sim_marketplace;
@@ -123,6 +124,9 @@ enum CliCommand {
     /// Compares each channel's own listings and orders with the ledger, and repairs what is safe. Exits with 1 on findings.
     #[command(after_help = "Example:\n  stockraft audit ebay")]
     Audit(audit::AuditArgs),
+    /// Shows verified listings, sales and update times by shop, oversells, the value of the stock, and what runs out.
+    #[command(after_help = "Example:\n  stockraft report --day 2026-12-31 --export value.csv")]
+    Report(report::ReportArgs),
     /// Invites and removes the people who sign in to the console, and recovers a lost login.
     #[command(after_help = "Example:\n  stockraft user invite Anna --role owner")]
     User(user::UserArgs),
@@ -297,6 +301,7 @@ async fn run(command: CliCommand) -> Result<(), CommandError> {
         CliCommand::Attention(args) => attention::run(args).await,
         CliCommand::User(args) => user::run(args).await,
         CliCommand::Setting(args) => setting::run(args).await,
+        CliCommand::Report(args) => Box::pin(report::run(args)).await,
         CliCommand::Audit(args) => audit::run(args).await,
         CliCommand::Stock { command } => stock::run(command).await,
         CliCommand::Sku { command } => Box::pin(stock::sku::run(command)).await,

@@ -13,10 +13,11 @@ use model::access::TokenDetails;
 use model::problem::{InputError, ProblemParameters, RequestOption};
 
 /// The links of the frame: the first part of the path, and the label.
-const SECTIONS: [(&str, &str); 13] = [
+const SECTIONS: [(&str, &str); 14] = [
     ("stock", "Stock"),
     ("attention", "Needs attention"),
     ("orders", "Orders"),
+    ("overview", "Overview"),
     ("receive", "Receive"),
     ("count", "Count"),
     ("reorder", "Reorder"),

@@ -2,7 +2,7 @@
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | `stock`, `locations`, `movements`, `orders`, `reservations`, `reorder`, `export` | the ledger |
+//! | `stock`, `locations`, `movements`, `orders`, `reservations`, `reorder`, `report`, `export` | the ledger |
 //! | `changes`, `feeds` | files, their previews and their undo |
 //! | `channels`, `catalogue`, `mapping`, `explain`, `checkout`, `channel_test` | channels and what they show |
 //! | `conditions`, `attention` | the codes of everything that can be wrong; the list of it |
@@ -51,6 +51,7 @@ pub mod page;
 pub mod problem;
 pub mod queue;
 pub mod reorder;
+pub mod report;
 pub mod reservations;
 pub mod rotation;
 pub mod settings;

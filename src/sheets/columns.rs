@@ -37,6 +37,7 @@ pub(crate) enum Field {
     Barcode,
     Picture,
     LowAt,
+    Cost,
     Kit,
     Component,
 }
@@ -69,6 +70,7 @@ impl Field {
             Self::Barcode => "barcode",
             Self::Picture => "picture",
             Self::LowAt => "reorder_point",
+            Self::Cost => "cost",
             Self::Kit => "kit",
             Self::Component => "component",
         }
@@ -139,6 +141,7 @@ impl Field {
             Self::LowAt => {
                 &[&["reorderpoint"], &["lowat reorderlevel minimumstock lowstockamount"]]
             }
+            Self::Cost => &[&["cost"], &["unitcost costperitem costprice costofgoods"]],
             Self::Kit => &[&["kit"], &["kitsku bundle bundlesku set pack packsku"]],
             Self::Component => &[&["component"], &["componentsku part"], &["sku"]],
             Self::AsExported => &[&["asexported"]],

@@ -25,6 +25,31 @@ pub fn typed(field: &str, text: &str) -> Result<i64, String> {
     Numbers::default().whole(field, text.trim())
 }
 
+/// Reads an amount of money in ten-thousandths, with either decimal mark. Further decimals are dropped.
+pub(crate) fn money(field: &str, cell: &str) -> Result<i64, String> {
+    let digits = Digits::of(cell.trim_matches(['$', '€', '£', '¥', ' ']));
+    let (text, mark) = (digits.text.as_str(), digits.mark());
+    if mark.is_none() && text.contains(['.', ',']) {
+        return Err(format!(
+            "{field}: {} has two meanings; write it with two or four decimals",
+            quoted(cell)
+        ));
+    }
+    let (whole, fraction) = mark.and_then(|mark| text.rsplit_once(mark)).unwrap_or((text, ""));
+    let is_plain =
+        |part: &str, marks: &str| part.chars().all(|c| c.is_ascii_digit() || marks.contains(c));
+    let amount = || {
+        let whole = Numbers { mark, has_bare: true }.whole(field, whole).ok()?;
+        let fraction: i64 = format!("{fraction:0<4.4}").parse().ok()?;
+        (whole <= state::limits::QUANTITY_MAX).then(|| whole * 10_000 + fraction)
+    };
+    let is_amount = !digits.is_negative && is_plain(whole, "., ") && is_plain(fraction, "");
+    is_amount
+        .then(amount)
+        .flatten()
+        .ok_or_else(|| format!("{field}: {} is no amount such as 12.50", quoted(cell)))
+}
+
 /// A number with an exponent, if it has all its digits: `9.7E+01`.
 fn exact(cell: &str) -> Option<i64> {
     let (first, power) = cell.split_once(['E', 'e']).filter(|_| name::is_rounded(cell))?;

@@ -1,14 +1,16 @@
-//! Files with the names, barcodes, pictures and reorder points of SKUs, and files with the components of kits.
+//! Files with the names, barcodes, pictures, reorder points and costs of SKUs, and files with the components of kits.
 
 use state::limits::{KIT_UNITS_MAX, QUANTITY_MAX};
 use state::links::catalogue::Description;
 use state::links::names::trimmed;
 
-use crate::columns::Field::{self, Barcode, Component, Kit, LowAt, Name, Picture, Quantity, Sku};
+use crate::columns::Field::{
+    self, Barcode, Component, Cost, Kit, LowAt, Name, Picture, Quantity, Sku,
+};
 use crate::table::Table;
 use crate::{Document, FileOptions, LineFault, Reading, name};
 
-pub(crate) const FIELDS: [Field; 5] = [Sku, Name, Barcode, Picture, LowAt];
+pub(crate) const FIELDS: [Field; 6] = [Sku, Name, Barcode, Picture, LowAt, Cost];
 pub(crate) const KIT_FIELDS: [Field; 3] = [Kit, Component, Quantity];
 
 /// The texts of a SKU.
@@ -22,6 +24,8 @@ pub struct DescriptionRow {
     pub description: Description,
     /// Its reorder point.
     pub low_at: Option<i64>,
+    /// Its unit cost, in ten-thousandths.
+    pub cost: Option<i64>,
 }
 
 /// A component of a kit.
@@ -46,9 +50,9 @@ pub fn read(
     let mut table = Table::open(document, options, &FIELDS, reading)?;
     let columns = &mut table.columns;
     if !columns.has(Sku)
-        || ![Name, Barcode, Picture, LowAt].into_iter().any(|field| columns.has(field))
+        || ![Name, Barcode, Picture, LowAt, Cost].into_iter().any(|field| columns.has(field))
     {
-        let why = "the header needs sku, and one of name, barcode, picture and reorder_point";
+        let why = "the header needs sku, and one of name, barcode, picture, reorder_point and cost";
         return Err(columns.lacking(why, "sku=Item,name=Text"));
     }
     columns.settle(&FIELDS, reading)?;
@@ -71,7 +75,8 @@ pub fn read(
         if low_at.is_some_and(|units| !(0..=QUANTITY_MAX).contains(&units)) {
             return Err(format!("reorder_point: between 0 and {QUANTITY_MAX}"));
         }
-        rows.push(DescriptionRow { line: row.line, sku, description, low_at });
+        let cost = row.text(Cost).map(|cell| crate::number::money("cost", cell)).transpose()?;
+        rows.push(DescriptionRow { line: row.line, sku, description, low_at, cost });
         Ok(())
     })?;
     Ok(rows)

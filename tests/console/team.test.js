@@ -199,6 +199,15 @@ task("Ann", "add a supplier's feed", async () => {
   assert.equal((await node.api("GET", "/v1/stock/SIM-006")).sellable, 0);
 });
 
+task("Ann", "see the sales and the stock's value", async () => {
+  await node.api("POST", "/v1/imports/skus", "SKU;Cost\nMUG;1.012,50\n");
+  await follow("Overview");
+  await sees(page, /shopify 4 .*At today's costs 7,087.50/);
+  await inspect(page, "overview");
+  await fill({ "At the end of": "2020-01-01" });
+  await sees(page, "At today's costs 0.00");
+});
+
 task("Ben", "count on a phone, over a restart of the node", async () => {
   // Chromium on Linux reads no barcodes, so the camera and the detector are fakes.
   await page.addInitScript((rawValue) => {

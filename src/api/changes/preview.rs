@@ -105,8 +105,9 @@ impl Rehearsal {
         for sku in &skus {
             sums.described +=
                 u64::from(self.before.description(sku) != self.data().description(sku));
-            let low_at = |data: &Data| data.stock.get(sku)?.margins.get().low_at;
-            sums.reorder_points += u64::from(low_at(&self.before) != low_at(self.data()));
+            let [was, is] = [&self.before, self.data()]
+                .map(|data| data.stock.get(sku).map(|of| of.margins.get()).unwrap_or_default());
+            sums.numbered += u64::from((was.low_at, was.cost) != (is.low_at, is.cost));
             sums.composed +=
                 u64::from(self.before.kits.components(sku) != self.data().kits.components(sku));
             sums.add_levels(&self.before, self.data(), sku);
@@ -156,10 +157,10 @@ struct Sums {
     /// The differences of the units that are on their way, and of those that are sold.
     incoming: i64,
     committed: i64,
-    /// The SKUs with other texts, and those with other components.
+    /// The SKUs with other texts, with other components, and with another cost or reorder point.
     described: u64,
     composed: u64,
-    reorder_points: u64,
+    numbered: u64,
     /// The effect on each channel, and its listings that were on sale.
     channels: BTreeMap<String, (ChannelEffect, u64)>,
 }
@@ -250,7 +251,7 @@ impl Sums {
             committed,
             described,
             composed,
-            reorder_points,
+            numbered,
             channels,
             ..
         } = self;
@@ -289,7 +290,8 @@ impl Sums {
             (committed != 0).then(|| format!("{committed:+} committed")),
             (incoming != 0).then(|| format!("{incoming:+} incoming")),
             (described > 0).then(|| format!("{} with other texts", counted(described, "SKU"))),
-            (reorder_points > 0).then(|| counted(reorder_points, "new reorder point")),
+            (numbered > 0)
+                .then(|| format!("{} with a new cost or reorder point", counted(numbered, "SKU"))),
             (composed > 0).then(|| format!("{} with other components", counted(composed, "kit"))),
         ];
         Preview { summary: summary(&preview, others), ..preview }

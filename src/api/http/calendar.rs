@@ -29,6 +29,12 @@ impl Calendar {
         })
     }
 
+    /// The last millisecond of a day.
+    pub(crate) fn end_of(&self, day: Date) -> Option<u64> {
+        let next = day.tomorrow().ok()?.to_zoned(self.0.clone()).ok()?;
+        (next.timestamp().as_millisecond() - 1).try_into().ok()
+    }
+
     /// The day of a time in milliseconds; `None` after the year 9999.
     pub(crate) fn day(&self, time: u64) -> Option<Date> {
         Some(self.0.to_datetime(Timestamp::from_millisecond(time.try_into().ok()?).ok()?).date())

@@ -162,7 +162,7 @@ pub(super) async fn link(
     import.run_on(move |state| links::plan(state, &channel, &asked)).await.map(Json)
 }
 
-/// Sets the names, barcodes, pictures and reorder points of SKUs. An empty cell leaves a value as it is. New SKUs are created.
+/// Sets the names, barcodes, pictures, reorder points and costs of SKUs. An empty cell leaves a value as it is. New SKUs are created.
 #[utoipa::path(post, path = "/v1/imports/skus", operation_id = "import_skus", tag = "changes",
     params(ImportQuery, FileQuery),
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),

@@ -39,11 +39,12 @@ impl SkuRows {
     ) -> Result<(), String> {
         let sku = names::sku(data, &row.sku, reading)?;
         let Some(known) = self.of(sku, row.line) else { return Ok(()) };
+        let DescriptionRow { description, low_at, cost, .. } = row;
+        let new =
+            SkuRow { sku: known.row.sku.clone(), description, components: None, low_at, cost };
         if known.line == row.line {
-            (known.row.description, known.row.low_at) = (row.description, row.low_at);
-        } else if reading.shop.is_some()
-            || (&known.row.description, known.row.low_at) == (&row.description, row.low_at)
-        {
+            known.row = new;
+        } else if reading.shop.is_some() || known.row == new {
             // A shop names a SKU with each of its listings.
             reading.leave_out(row.line, "that repeat a SKU");
         } else {

@@ -100,7 +100,7 @@ impl Period {
 }
 
 /// The factor of a movement's quantity in the sold units.
-fn sign(movement: &Movement) -> i64 {
+pub(super) fn sign(movement: &Movement) -> i64 {
     match movement.kind {
         _ if is_of_merge(movement) => 0,
         MovementKind::Sale => 1,

@@ -10,6 +10,7 @@ pub(crate) mod movements;
 pub(crate) mod past;
 pub(crate) mod preorders;
 pub(crate) mod reorder;
+mod report;
 pub(crate) mod reservations;
 pub(crate) mod search;
 pub(crate) mod shortfalls;
@@ -34,7 +35,7 @@ use node::replica::history::History;
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: get, list, movements, days::get, reorder::list, export::reorder::export, shortfalls::list,
         preorders::list, locations::get, location_kinds::list, export::export, export::channel::export, skus::get,
-        lifecycle::kits, reservations::get, reservations::list;
+        lifecycle::kits, reservations::get, reservations::list, report::sales, report::value, export::value::export;
     Stock: movements::post;
     Write: reservations::post, reservations::confirm, reservations::release,
         reservations::extend, skus::put, lifecycle::rename, lifecycle::merge, lifecycle::archive,

@@ -21,7 +21,7 @@ pub(crate) enum SkuCommand {
         stockraft sku set EBOOK --no-stock"
     )]
     Set(SkuChanges),
-    /// Sets names, barcodes, pictures and reorder points from a file. Nothing is set if any row is invalid.
+    /// Sets names, barcodes, pictures, reorder points and costs from a file. Nothing is set if any row is invalid.
     #[command(after_help = "Example:\n  stockraft sku import skus.csv --dry-run\n\n\
         sku,name,barcode,picture\nMUG-01,Blue mug,4006381333931,https://example.com/mug.jpg")]
     Import(SkuFile),

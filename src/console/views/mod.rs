@@ -22,6 +22,7 @@ mod channels;
 mod count;
 mod files;
 mod orders;
+mod overview;
 mod people;
 mod purchase;
 mod receive;
@@ -46,10 +47,11 @@ struct Route {
     view: View,
 }
 
-const ROUTES: [&[Route]; 13] = [
+const ROUTES: [&[Route]; 14] = [
     stock::ROUTES,
     attention::ROUTES,
     orders::ROUTES,
+    overview::ROUTES,
     receive::ROUTES,
     count::ROUTES,
     reorder::ROUTES,

@@ -106,7 +106,11 @@ fn stock(former: &former::StockV1, channels: &BTreeMap<String, Channel>, now: Mi
         levels: levels.collect(),
         listings: listings.collect(),
         newest: former.newest,
-        margins: Rare::new(Margins { backorder: former.backorder, low_at: former.low_at }),
+        margins: Rare::new(Margins {
+            backorder: former.backorder,
+            low_at: former.low_at,
+            cost: None,
+        }),
         overlap: former.overlap,
         ..Stock::default()
     }

@@ -25,6 +25,9 @@ pub struct SkuRow {
     /// Its reorder point; `None` leaves it as it is.
     #[serde(with = "formats::since_4")]
     pub low_at: Option<i64>,
+    /// The same for its [cost](crate::stock::Margins::cost).
+    #[serde(with = "formats::since_4")]
+    pub cost: Option<i64>,
 }
 
 /// What such a row can change.
@@ -34,15 +37,18 @@ struct SkuImage {
     components: Parts,
 }
 
+/// The reorder point and the cost.
+type SkuNumbers = [Option<i64>; 2];
+
 /// What a row did.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Edited {
     sku: String,
     before: SkuImage,
     after: SkuImage,
-    /// The reorder point before and after the row, if the row changed it.
+    /// Its numbers before and after the row, if the row changed one.
     #[serde(with = "formats::since_4")]
-    low_at: Option<[Option<i64>; 2]>,
+    numbers: Option<[SkuNumbers; 2]>,
 }
 
 impl Edited {
@@ -60,8 +66,9 @@ impl Edited {
             }
             Some(())
         }
-        let (Self { sku, before, after, low_at }, mut now) = (self.clone(), image(data, &self.sku));
-        if low_at.is_some_and(|[_, after]| after != reorder_point(data, &sku)) {
+        let (Self { sku, before, after, numbers }, mut now) =
+            (self.clone(), image(data, &self.sku));
+        if numbers.is_some_and(|[_, after]| after != numbers_of(data, &sku)) {
             return None;
         }
         let texts = before.texts.into_all().into_iter().zip(after.texts.into_all());
@@ -78,8 +85,9 @@ impl Edited {
     }
 }
 
-fn reorder_point(data: &Data, sku: &str) -> Option<i64> {
-    data.stock.get(sku)?.margins.get().low_at
+fn numbers_of(data: &Data, sku: &str) -> SkuNumbers {
+    let margins = data.stock.get(sku).map(|stock| stock.margins.get()).unwrap_or_default();
+    [margins.low_at, margins.cost]
 }
 
 fn image(data: &Data, sku: &str) -> SkuImage {
@@ -93,23 +101,26 @@ impl State {
     pub(super) fn edit_for_change(
         &mut self,
         work: &mut Work,
-        SkuRow { sku, description, components, low_at }: SkuRow,
+        SkuRow { sku, description, components, low_at, cost }: SkuRow,
         done: &mut Vec<UndoRow>,
     ) -> MovementOutcome {
         let (before, is_new) =
             (image(&self.data, &sku), self.data.stock.get(sku.as_str()).is_none());
         let edit = SkuEdit { description, ..SkuEdit::default() };
-        let former = reorder_point(&self.data, &sku);
+        let former = numbers_of(&self.data, &sku);
         let settings = SkuSettings { components, low_at, edit, ..SkuSettings::default() };
         if let Reply::Rejected(why) = self.map(work, &sku, settings) {
             return MovementOutcome::Rejected(why);
         }
         let after = image(&self.data, &sku);
-        let low_at = Some([former, reorder_point(&self.data, &sku)]).filter(|[was, is]| was != is);
-        if before == after && low_at.is_none() && !is_new {
+        if cost.is_some() {
+            self.stock_mut(&sku).margins.change(|own| own.cost = cost);
+        }
+        let numbers = Some([former, numbers_of(&self.data, &sku)]).filter(|[was, is]| was != is);
+        if before == after && numbers.is_none() && !is_new {
             return MovementOutcome::Duplicate;
         }
-        done.push(UndoRow::Edited(Edited { sku, before, after, low_at }.into()));
+        done.push(UndoRow::Edited(Edited { sku, before, after, numbers }.into()));
         MovementOutcome::Applied
     }
 
@@ -118,7 +129,10 @@ impl State {
         self.put_texts(work, &edited.sku, &texts);
         let components =
             (edited.before.components != edited.after.components).then_some(components);
-        let low_at = edited.low_at.map(|[before, _]| before.unwrap_or(-1));
+        if let Some([[_, cost], _]) = edited.numbers {
+            self.stock_mut(&edited.sku).margins.change(|own| own.cost = cost);
+        }
+        let low_at = edited.numbers.map(|[[before, _], _]| before.unwrap_or(-1));
         match self.map(
             work,
             &edited.sku,

@@ -254,6 +254,7 @@ impl State {
         let stock = self.stock_mut(into);
         let margins = source.margins.get();
         stock.margins.change(|own| own.low_at = own.low_at.or(margins.low_at));
+        stock.margins.change(|own| own.cost = own.cost.or(margins.cost));
         if plan.is_rename {
             stock.margins.change(|own| own.backorder = margins.backorder);
             stock.status = source.status;

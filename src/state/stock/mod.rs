@@ -60,6 +60,9 @@ pub struct Margins {
     pub backorder: i64,
     /// A notice is given when the available units of all locations together fall to this or below.
     pub low_at: Option<i64>,
+    /// What one unit costs the seller, in ten-thousandths of their currency.
+    #[serde(with = "formats::since_4")]
+    pub cost: Option<i64>,
 }
 
 impl Stock {

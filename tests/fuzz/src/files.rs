@@ -18,6 +18,10 @@ pub(crate) fn any(input: &[u8]) {
     };
     let is_location = |name: &str| name.contains('a');
     let text = Document::Text(input);
+    let costs = [b"sku;cost;reorder_point\nMUG;", input].concat();
+    let rows =
+        sheets::skus::read(Document::Text(&costs), FileOptions::default(), &mut Reading::default());
+    assert!(rows.iter().flatten().flat_map(|row| [row.cost, row.low_at]).flatten().all(|n| n >= 0));
     for (document, options) in [
         (text, FileOptions::default()),
         (text, named),

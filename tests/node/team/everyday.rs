@@ -1,7 +1,7 @@
-//! Promise: goods end up at the location that was meant, and a slip of the hand is questioned.
+//! Promise: goods end up at the location that was meant, a slip of the hand is questioned, and the report adds up.
 
 use serde_json::json;
-use testkit::Cluster;
+use testkit::{Cluster, orders, until_true};
 
 use crate::support::api::{send, upload};
 use crate::support::command::{at, run};
@@ -33,7 +33,7 @@ async fn goods_arrive_where_they_were_sent() {
     command("stock incoming --arrived po-1").ends(0, "Leeds");
     command("stock incoming --arrived PO-1").ends(1, "nothing is on its way");
     assert_eq!(on_hand().await, [55, 35]);
-    command("change undo last").ends(0, "");
+    command("change undo last --yes").ends(0, "");
     command("stock incoming").ends(0, "20     2027-01-31  Acme");
 
     for (kind, quantity, to, doubt) in [
@@ -65,6 +65,44 @@ async fn goods_arrive_where_they_were_sent() {
     }
     upload(node, "/v1/imports/skus", "SKU;Reorder point\nMUG;12\n").await;
     assert_eq!(node.get("/v1/skus/MUG").await["low_at"], 12);
-    command("change undo last").ends(0, "");
+    command("change undo last --yes").ends(0, "");
     assert_eq!(node.get("/v1/skus/MUG").await["low_at"], 3);
+}
+
+// A decimal comma would multiply the value by a hundred, or a supplier's goods would be in the accounts.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_report_has_the_value_of_the_own_stock() {
+    let cluster = Cluster::start(1, |_| ()).await;
+    let node = &cluster.nodes[0];
+    upload(
+        node,
+        "/v1/imports/stock",
+        "sku,location,on_hand\nMUG,main,2\nMUG,acme,500\nCUP,main,3\n",
+    )
+    .await;
+    send(node, "PUT", "/v1/location-kinds/acme", &json!({ "kind": "supplier" })).await;
+    for (cost, status, value) in [
+        ("€ 1.250,5", 200, "2501.00"),
+        ("0.125", 200, "0.25"),
+        ("12,50", 200, "25.00"),
+        ("1,250", 422, "25.00"),
+        ("-1", 422, "25.00"),
+        ("1.2.3", 422, "25.00"),
+        ("4006381333931", 422, "25.00"),
+        ("7", 200, "14.00"),
+    ] {
+        let row = json!({ "sku": "MUG", "name": "=Mug", "cost": cost });
+        assert_eq!(node.post("/v1/imports/skus", &row).await.status, status, "{cost}");
+        assert_eq!(node.get("/v1/report/value").await["value"], value, "{cost}");
+    }
+    let command = |words| run(&mut at(node, words));
+    command("change undo last --yes").ends(0, "");
+    command("sku rename MUG JUG").ends(0, "");
+    command("report --export -").ends(0, "CUP,,main,3,,\r\nJUG,'=Mug,main,2,12.5000,25.00");
+    assert_eq!(node.get("/v1/report/value?day=2020-01-01").await["units"], 0);
+    command("report --day 9999-01-01").ends(1, "today or earlier");
+    node.webhook(&orders::create(1, "CUP", 4)).await.unwrap();
+    let sales = json!({ "hours": 168, "sold": { "north": 4 }, "shortfalls": 1 });
+    until_true("the sale counts", async || node.get("/v1/report/sales").await == sales).await;
+    command("report").ends(0, "25.00  5      3");
 }

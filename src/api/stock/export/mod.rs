@@ -3,6 +3,7 @@
 pub(crate) mod channel;
 pub(crate) mod reorder;
 mod rows;
+pub(crate) mod value;
 mod xlsx;
 
 use std::io::{self, Write};

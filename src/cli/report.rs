@@ -1,0 +1,60 @@
+//! `stockraft report`
+
+use std::path::PathBuf;
+
+use clap::Args;
+use serde_json::json;
+
+use super::ask::{ask, ask_all, ask_at_most, client};
+use super::output::{show, table};
+use super::stock::export;
+use super::{CommandError, NodeAddress, import};
+use client::ApiCall;
+use model::attention::AttentionList;
+use model::channels::ChannelDetails;
+use model::reorder::ReorderLine;
+use model::report::{SalesReport, StockValue, ValueQuery};
+
+/// SKUs that run out next.
+const RUNNING_OUT: u64 = 5;
+
+#[derive(Args)]
+pub(super) struct ReportArgs {
+    /// Value the stock at the end of this day, in this computer's time zone.
+    #[arg(long)]
+    day: Option<String>,
+    /// Only write the value of each level to this CSV file, or - for standard output.
+    #[arg(long, value_name = "FILE")]
+    export: Option<PathBuf>,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+pub(super) async fn run(args: ReportArgs) -> Result<(), CommandError> {
+    let (target, query) =
+        (&args.target, ValueQuery { day: args.day, time_zone: import::own_zone() });
+    if let Some(file) = &args.export {
+        let call = ApiCall::get(&["v1", "report", "value", "export"]).query(&query);
+        let download = client(target)?.download(call.target()?).await?;
+        return export::save(target, download, file, "values", export::SHARED).await;
+    }
+    let value =
+        ask::<StockValue>(target, ApiCall::get(&["v1", "report", "value"]).query(&query)).await?;
+    let sales = ask::<SalesReport>(target, ApiCall::get(&["v1", "report", "sales"])).await?;
+    let attention = ask::<AttentionList>(target, ApiCall::get(&["v1", "attention"])).await?;
+    let shops = ask_all::<ChannelDetails>(target, ApiCall::get(&["v1", "channels"])).await?.items;
+    let shops: Vec<_> = shops.iter().map(|shop| sales.of_shop(shop)).collect();
+    let next = ask_at_most::<ReorderLine>(target, ApiCall::get(&["v1", "reorder"]), RUNNING_OUT)
+        .await?
+        .items;
+    let tables = [
+        table!(attention.verification.as_slice(), [listings, verified, not_synced]),
+        table!([&sales], [hours, shortfalls]),
+        table!(&shops, [channel, sold, usual_ms, slowest_ms, oversells_prevented]),
+        table!([&value], [value, units, units_without_cost]),
+        table!(&next, [sku, available, runs_out, name]),
+    ];
+    let all = json!({ "verification": attention.verification, "sales": sales, "shops": shops, "stock": value, "runs_out": next });
+    show(target, &all, |_| tables.join(&Vec::new()));
+    Ok(())
+}
