@@ -268,15 +268,11 @@ const ROUTES: &[&[http::route::Route]] = &[
 
 /// The operations, by the scope that they need.
 fn routes() -> [(OpenApiRouter<AdminApi>, Option<Scope>); 5] {
-    [Some(Scope::Read), Some(Scope::Stock), Some(Scope::Write), Some(Scope::Admin), None].map(
-        |scope| {
-            let routes = ROUTES.iter().copied().flatten().filter(|route| route.scope == scope);
-            (
-                routes.fold(OpenApiRouter::new(), |group, route| group.routes(route.described())),
-                scope,
-            )
-        },
-    )
+    use Scope::{Admin, Read, Stock, Write};
+    [Some(Read), Some(Stock), Some(Write), Some(Admin), None].map(|scope| {
+        let routes = ROUTES.iter().copied().flatten().filter(|route| route.scope == scope);
+        (routes.fold(OpenApiRouter::new(), |group, route| group.routes(route.described())), scope)
+    })
 }
 
 fn router(admin: &AdminApi) -> (Router<AdminApi>, utoipa::openapi::OpenApi) {

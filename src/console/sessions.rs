@@ -1,4 +1,4 @@
-//! What one node remembers of the browsers that have signed in. That of a person is made again when it is missing.
+//! The sessions that one node has in memory. A person's session is recreated from its cookie, and that of a token is not.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;

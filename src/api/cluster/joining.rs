@@ -344,11 +344,8 @@ fn grant(admin: &AdminApi) -> Result<NodeGrant, Problem> {
         })
     });
     // In the new node's file, a token of the cluster could no longer be revoked.
-    let tokens = config
-        .admin
-        .tokens
-        .iter()
-        .filter(|of| !config.stored.used.contains(&format!("token.{}", of.name)));
+    let is_stored = |name: &str| config.stored.used.contains(&format!("token.{name}"));
+    let tokens = config.admin.tokens.iter().filter(|token| !is_stored(&token.name));
     let tokens = tokens.map(|token| GrantedToken {
         name: token.name.clone(),
         secret: token.secret.expose().into(),

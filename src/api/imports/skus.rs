@@ -99,9 +99,13 @@ fn plan(
 }
 
 pub(super) fn texts(data: &Data, file: &Upload) -> Result<Plan, Problem> {
+    let keeps_numbers = data.versions.in_use() >= state::machine::versions::needed_for(4);
     let (mut reading, mut skus) = (Reading::default(), SkuRows::default());
     let rows = sheets::skus::read(file.document(), file.options(), &mut reading);
-    for row in rows.map_err(|fault| file.refusal(&fault))? {
+    for mut row in rows.map_err(|fault| file.refusal(&fault))? {
+        if !keeps_numbers && row.low_at.take().or(row.cost.take()).is_some() {
+            reading.assume("costs and reorder points are left out until all nodes run 0.4".into());
+        }
         let line = row.line;
         skus.describe(data, row, &mut reading).unwrap_or_else(|why| reading.fault(line, why));
     }
