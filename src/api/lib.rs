@@ -13,6 +13,8 @@
 //! | `attention` | everything that waits for a person, and when to send a notification |
 //! | `audits` | checks of the channels and of the ledger |
 //! | `queue` | topics, messages, dead letters and schedules |
+//! | `people` | people, their invitations, passwords and sessions |
+//! | `settings` | mail, chats, backups and tokens that the cluster keeps |
 //! | `cluster` | members, backups, probes and metrics |
 //! | `openapi` | the `OpenAPI` document, its examples, and the reference page |
 //! | `http` | shared: tokens, routes, parsing, proposals, views and errors |
@@ -28,7 +30,9 @@ mod http;
 pub mod imports;
 mod openapi;
 mod orders;
+pub mod people;
 mod queue;
+mod settings;
 mod stock;
 
 use std::convert::Infallible;
@@ -104,6 +108,8 @@ pub struct AdminParts {
     pub replica: Shared,
     /// The log index of the replica, which can be read without waiting for its lock.
     pub applied: watch::Receiver<u64>,
+    /// The log index up to which this node uses the cluster's settings.
+    pub settings_applied: watch::Sender<u64>,
     /// Commits changes.
     pub raft: Raft,
     /// The inbox, which says whether webhooks can be made durable.
@@ -141,12 +147,14 @@ pub struct Turns {
     imports: Arc<Semaphore>,
     /// Requests that create the cluster.
     founding: Arc<Mutex<()>>,
+    /// Passwords that are tried.
+    passwords: Arc<people::passwords::Passwords>,
 }
 
 impl Default for Turns {
     fn default() -> Self {
         let [looks, imports] = [LOOKS_MAX, IMPORTS_MAX].map(|most| Arc::new(Semaphore::new(most)));
-        Self { looks, imports, founding: Arc::default() }
+        Self { looks, imports, founding: Arc::default(), passwords: Arc::default() }
     }
 }
 
@@ -252,13 +260,16 @@ const ROUTES: &[&[http::route::Route]] = &[
     imports::ROUTES,
     openapi::ROUTES,
     orders::ROUTES,
+    people::ROUTES,
     queue::ROUTES,
+    settings::ROUTES,
     stock::ROUTES,
 ];
 
 /// The operations, by the scope that they need.
-fn routes() -> [(OpenApiRouter<AdminApi>, Option<Scope>); 4] {
-    [Some(Scope::Read), Some(Scope::Write), Some(Scope::Admin), None].map(|scope| {
+fn routes() -> [(OpenApiRouter<AdminApi>, Option<Scope>); 5] {
+    use Scope::{Admin, Read, Stock, Write};
+    [Some(Read), Some(Stock), Some(Write), Some(Admin), None].map(|scope| {
         let routes = ROUTES.iter().copied().flatten().filter(|route| route.scope == scope);
         (routes.fold(OpenApiRouter::new(), |group, route| group.routes(route.described())), scope)
     })

@@ -86,7 +86,14 @@ impl ApiAccess {
         let request =
             request.map_err(|error| Refusal::new(format!("This is too long: {error}.")))?;
         let Ok(response) = self.api.call(request).await;
-        if response.status().is_success() { Ok(response) } else { Err(refusal(response).await) }
+        // Movements that are refused together have a result each, and no problem document.
+        let has_results = response.status() == StatusCode::CONFLICT
+            && header(response.headers(), "content-type") == Some("application/json");
+        if response.status().is_success() || has_results {
+            Ok(response)
+        } else {
+            Err(refusal(response).await)
+        }
     }
 
     /// Sends a call, and returns the response's JSON.
@@ -181,6 +188,26 @@ impl Visit {
         self.fields().into_iter().filter(|(key, _)| key == name).map(|(_, value)| value).collect()
     }
 
+    /// The rows of a form's table: the first values of these fields, the second values, and so on.
+    pub(crate) fn rows<const N: usize>(&self, names: [&str; N]) -> Vec<[String; N]> {
+        let mut columns = names.map(|name| self.values(name).into_iter());
+        let rows = columns.iter().map(ExactSizeIterator::len).min().unwrap_or(0);
+        (0..rows).map(|_| columns.each_mut().map(|of| of.next().unwrap_or_default())).collect()
+    }
+
+    /// Returns true if the action is repeated with a flag: see [`again`](Self::again).
+    pub(crate) fn has(&self, flag: &str) -> bool {
+        !self.values(flag).is_empty()
+    }
+
+    /// A suggestion for a reference, from the browser's time.
+    pub(crate) fn new_reference(&self, prefix: &str) -> String {
+        let now = i64::try_from(base::clock::now_ms()).unwrap_or_default();
+        let zone = jiff::tz::TimeZone::get(self.zone()).unwrap_or(jiff::tz::TimeZone::UTC);
+        let now = jiff::Timestamp::from_millisecond(now).unwrap_or_default().to_zoned(zone);
+        format!("{prefix}-{}", now.strftime("%y%m%d-%H%M%S"))
+    }
+
     /// The fields as a `T`. An empty field counts as missing.
     pub(crate) fn input<T: DeserializeOwned>(&self) -> Result<T, Refusal> {
         serde_urlencoded::from_str(&self.filled_fields()).map_err(|error| {
@@ -209,10 +236,10 @@ impl Visit {
     pub(crate) async fn read_file(&self) -> Result<Option<ChosenFile<'_>>, Refusal> {
         let body = self.file.lock().take();
         let Some((name, body)) = self.file_name().zip(body) else { return Ok(None) };
-        if !self.may_write() {
+        if !self.may_move_stock() {
             return Err(Refusal::of_api(
                 StatusCode::FORBIDDEN,
-                "this needs the scope write",
+                "this needs the scope write or stock",
                 &ProblemParameters::default(),
             ));
         }
@@ -240,16 +267,25 @@ impl Visit {
 
     /// Returns true if the token may write. The API checks that; a page only hides the buttons that would be refused.
     pub(crate) fn may_write(&self) -> bool {
-        self.token.scopes.contains(&TokenScope::Write.into())
+        self.token.allows(TokenScope::Write)
+    }
+
+    pub(crate) fn may_move_stock(&self) -> bool {
+        self.token.allows(TokenScope::Stock)
     }
 
     pub(crate) fn is_admin(&self) -> bool {
-        self.token.scopes.contains(&TokenScope::Admin.into())
+        self.token.allows(TokenScope::Admin)
     }
 
     /// The address of a picture, if the operator allows its site.
     pub(crate) fn picture(&self, address: Option<&str>) -> Option<String> {
         address.filter(|address| self.console.config.console.allows(address)).map(Into::into)
+    }
+
+    /// The address of this node's public listener; empty if it is unknown.
+    pub(crate) fn public_url(&self) -> String {
+        self.console.config.public_urls().pop_first().unwrap_or_default()
     }
 
     /// The address of the page that sent this action.

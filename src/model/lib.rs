@@ -2,13 +2,14 @@
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | `stock`, `locations`, `movements`, `orders`, `reservations`, `reorder`, `export` | the ledger |
+//! | `stock`, `locations`, `movements`, `orders`, `reservations`, `reorder`, `report`, `export` | the ledger |
 //! | `changes`, `feeds` | files, their previews and their undo |
 //! | `channels`, `catalogue`, `mapping`, `explain`, `checkout`, `channel_test` | channels and what they show |
 //! | `conditions`, `attention` | the codes of everything that can be wrong; the list of it |
 //! | `audits` | checks of the channels against the ledger |
 //! | `queue` | topics, messages and dead letters |
-//! | `cluster`, `joining`, `rotation`, `access` | members, their health and their check; invitations; new keys; tokens |
+//! | `cluster`, `joining`, `rotation`, `access` | members, their health and their check; invitations; new keys; tokens and people |
+//! | `settings` | mail, chats, backups and tokens that the cluster keeps |
 //! | `page`, `problem`, `open_enum` | shared: lists; errors; kinds and statuses |
 //!
 //! The names of the types and their doc comments are part of the `OpenAPI` document.
@@ -50,8 +51,10 @@ pub mod page;
 pub mod problem;
 pub mod queue;
 pub mod reorder;
+pub mod report;
 pub mod reservations;
 pub mod rotation;
+pub mod settings;
 pub mod stock;
 
 use open_enum::named_enum;

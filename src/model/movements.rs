@@ -3,7 +3,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 
 use crate::orders::CountedOrders;
 use crate::{OpenEnum, named_enum};
@@ -47,7 +47,7 @@ pub struct MovementDetails {
 /// The token or channel that booked a movement. It has exactly one of the fields.
 #[derive(Default, Deserialize, Serialize, ToSchema)]
 pub struct BookedBy {
-    /// The name of the token of the request.
+    /// The name of the token or the person that sent the request.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub token: Option<String>,
     /// The channel whose webhook or poll reported it.
@@ -74,6 +74,15 @@ pub struct MovementsRequest {
     /// Book all or none.
     #[serde(default)]
     pub atomic: bool,
+}
+
+/// The checks of a request with movements.
+#[derive(Default, Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct MovementsQuery {
+    /// Book nothing if a location is new, or a quantity is implausible.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unless_large: bool,
 }
 
 // The cluster stores a hash of this type's JSON to tell a duplicate from a conflict. A new field must be skipped while it
@@ -129,7 +138,8 @@ pub struct MovementResult {
     /// For a count that was applied where units are committed: the orders that hold them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub open_orders: Option<CountedOrders>,
-    /// For a count that was applied at a location which a feed or an ERP manages: what becomes of it.
+    /// For a count that was applied at a location which a feed or an ERP manages: what becomes of it. Otherwise, the
+    /// location that another spelling was taken for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
 }

@@ -36,6 +36,8 @@ pub(crate) enum Field {
     Name,
     Barcode,
     Picture,
+    LowAt,
+    Cost,
     Kit,
     Component,
 }
@@ -67,6 +69,8 @@ impl Field {
             Self::Name => "name",
             Self::Barcode => "barcode",
             Self::Picture => "picture",
+            Self::LowAt => "reorder_point",
+            Self::Cost => "cost",
             Self::Kit => "kit",
             Self::Component => "component",
         }
@@ -134,6 +138,10 @@ impl Field {
             Self::Picture => {
                 &[&["picture"], &["variantimage"], &["image images imageurl imagesrc pictureurl"]]
             }
+            Self::LowAt => {
+                &[&["reorderpoint"], &["lowat reorderlevel minimumstock lowstockamount"]]
+            }
+            Self::Cost => &[&["cost"], &["unitcost costperitem costprice costofgoods"]],
             Self::Kit => &[&["kit"], &["kitsku bundle bundlesku set pack packsku"]],
             Self::Component => &[&["component"], &["componentsku part"], &["sku"]],
             Self::AsExported => &[&["asexported"]],

@@ -52,16 +52,16 @@ test("another site cannot press a button", async () => {
 });
 
 test("a correction counts once, under the token's name, even if its answer is lost", async () => {
-  await edit(page, "MUG", "1,200", HOSTILE);
+  await edit(page, "MUG", "1,005", HOSTILE);
   await inspect(page, "stock-editing");
   await page.route("**/stock/correct", (route) => route.fetch({ headers: { ...route.request().headers(), "sec-fetch-site": "same-origin" } }).then(() => route.abort()), { times: 1 });
   await save(page, "MUG").click();
   await sees(page, "The server did not answer");
   await node.run("stock", "receive", "MUG", "5");
   await save(page, "MUG").dblclick();
-  await sees(page, "MUG has 1,200 on hand now");
+  await sees(page, "MUG has 1,005 on hand now");
   const booked = (await history("MUG")).slice(0, 2).map((line) => [line.quantity, line.booked_by.token, line.reason]);
-  assert.deepEqual(booked, [[5, "owner", null], [1190, "clerk", HOSTILE]]);
+  assert.deepEqual(booked, [[5, "owner", null], [995, "clerk", HOSTILE]]);
 });
 
 test("two people edit one SKU", async () => {
@@ -85,9 +85,9 @@ test("a delivery is not booked over one that came since its preview", async () =
   await page.getByLabel("List").fill("JUG 5");
   await page.getByRole("button", { name: "Show the differences" }).click();
   await page.getByLabel("A further delivery").click();
-  await page.getByRole("button", { name: "Book it" }).waitFor();
+  await page.getByRole("button", { name: "Apply" }).waitFor();
   await node.api("POST", "/v1/imports/receipt?reference=PO-1&delivery=delivery+2", "sku,arrived\nJUG,10\n");
-  await page.getByRole("button", { name: "Book it" }).click();
+  await page.getByRole("button", { name: "Apply" }).click();
   await sees(page, "20 units arrived for this order before");
   await page.getByLabel("A further delivery").click();
   await page.route("**/changes/import", async (route) => {
@@ -97,7 +97,7 @@ test("a delivery is not booked over one that came since its preview", async () =
     }
     await route.continue();
   });
-  await page.getByRole("button", { name: "Book it" }).click();
+  await page.getByRole("button", { name: "Apply" }).click();
   await sees(page, "The lines that you scanned meanwhile are still on the list");
   await page.unrouteAll();
   assert.deepEqual([await onHand("JUG"), await page.getByLabel("List").inputValue()], [25, "CUP\n"]);
@@ -110,8 +110,9 @@ test("a token that may only read changes nothing, and a session ends on request"
   assert.equal(refusal, 403);
   const cookies = await guest.context().cookies();
   await guest.getByRole("button", { name: "Sign out" }).click();
+  await guest.getByText("Use an API token").click();
   await guest.getByLabel("Token").fill("wrong");
-  await guest.getByRole("button", { name: "Sign in" }).click();
+  await guest.getByRole("button", { name: "Sign in with the token" }).click();
   await sees(guest, "does not know that token");
   await inspect(guest, "sign-in");
   await guest.context().addCookies(cookies);
@@ -124,9 +125,9 @@ test("a file of 50 MB is previewed and booked", async () => {
   await second.goto("changes");
   await second.getByLabel("Upload a file").setInputFiles(file("large.csv", `sku,on_hand,remark\n${rows.join("\n")}\n`));
   const patience = { timeout: 180_000 };
-  await second.getByRole("button", { name: "Book it" }).click(patience);
-  await second.getByText("Booked:").first().waitFor(patience);
-  await sees(second, "Booked: 500 levels up by 1500 units");
+  await second.getByRole("button", { name: "Apply" }).click(patience);
+  await second.getByText("Applied:").first().waitFor(patience);
+  await sees(second, "Applied: 500 levels up by 1500 units");
   await second.close();
 });
 
@@ -135,7 +136,7 @@ test("a count outlasts a reload, a lost majority and the end of its session", as
   await page.getByLabel("List").fill("CUP 4\nMUG 3");
   await page.reload();
   await page.getByRole("button", { name: "Show the differences" }).click();
-  await page.getByRole("button", { name: "Book it" }).waitFor();
+  await page.getByRole("button", { name: "Apply" }).waitFor();
   await other.kill();
   await page.locator("#alarm .note").waitFor();
   const reader = await page.context().newPage();
@@ -150,8 +151,8 @@ test("a count outlasts a reload, a lost majority and the end of its session", as
   await Promise.all([node.restart(), other.restart()]);
   await page.getByLabel("Token").fill(TOKENS.clerk);
   await page.getByRole("button", { name: "Sign in" }).click();
-  await page.getByRole("button", { name: "Book it" }).click();
-  await sees(page, "Booked: 2 levels down");
+  await page.getByRole("button", { name: "Apply" }).click();
+  await sees(page, "Applied: 2 levels down");
   assert.deepEqual([await onHand("CUP"), await onHand("MUG")], [4, 3]);
   await page.goto("count");
   assert.equal(await page.getByLabel("List").inputValue(), "");

@@ -27,7 +27,15 @@ const SAMPLE_MAX: usize = 100_000;
 const LARGE_FALL: i64 = 100;
 const LARGE_RISE: i64 = 1_000;
 /// A rise of one level that looks like an article's number.
-const HUGE_RISE: i64 = 1_000_000;
+pub(crate) const HUGE_RISE: i64 = 1_000_000;
+
+pub(crate) const fn is_large_fall(down: i64, units: i64) -> bool {
+    down >= LARGE_FALL && down >= units / 2
+}
+
+pub(crate) const fn is_large_rise(up: i64, units: i64) -> bool {
+    up >= LARGE_RISE && units > 0 && up / 10 >= units
+}
 
 /// A copy of the state, to try commands on.
 pub(crate) struct Rehearsal {
@@ -97,6 +105,9 @@ impl Rehearsal {
         for sku in &skus {
             sums.described +=
                 u64::from(self.before.description(sku) != self.data().description(sku));
+            let [was, is] = [&self.before, self.data()]
+                .map(|data| data.stock.get(sku).map(|of| of.margins.get()).unwrap_or_default());
+            sums.numbered += u64::from((was.low_at, was.cost) != (is.low_at, is.cost));
             sums.composed +=
                 u64::from(self.before.kits.components(sku) != self.data().kits.components(sku));
             sums.add_levels(&self.before, self.data(), sku);
@@ -146,9 +157,10 @@ struct Sums {
     /// The differences of the units that are on their way, and of those that are sold.
     incoming: i64,
     committed: i64,
-    /// The SKUs with other texts, and those with other components.
+    /// The SKUs with other texts, with other components, and with another cost or reorder point.
     described: u64,
     composed: u64,
+    numbered: u64,
     /// The effect on each channel, and its listings that were on sale.
     channels: BTreeMap<String, (ChannelEffect, u64)>,
 }
@@ -239,6 +251,7 @@ impl Sums {
             committed,
             described,
             composed,
+            numbered,
             channels,
             ..
         } = self;
@@ -256,10 +269,8 @@ impl Sums {
         let large = [
             is_many(emptied, stocked)
                 .then(|| format!("{emptied} of {stocked} levels with stock go to 0")),
-            (down >= LARGE_FALL && down >= units / 2)
-                .then(|| format!("{down} of {units} units are taken off")),
-            (up >= LARGE_RISE && units > 0 && up / 10 >= units)
-                .then(|| format!("{up} units are added to {units}")),
+            is_large_fall(down, units).then(|| format!("{down} of {units} units are taken off")),
+            is_large_rise(up, units).then(|| format!("{up} units are added to {units}")),
             huge.map(|of| format!("{:?} rises to {} units", of.sku, of.after)),
             (is_many(new, skus) && !before.stock.is_empty())
                 .then(|| format!("{new} of {skus} SKUs are new")),
@@ -279,13 +290,15 @@ impl Sums {
             (committed != 0).then(|| format!("{committed:+} committed")),
             (incoming != 0).then(|| format!("{incoming:+} incoming")),
             (described > 0).then(|| format!("{} with other texts", counted(described, "SKU"))),
+            (numbered > 0)
+                .then(|| format!("{} with a new cost or reorder point", counted(numbered, "SKU"))),
             (composed > 0).then(|| format!("{} with other components", counted(composed, "kit"))),
         ];
         Preview { summary: summary(&preview, others), ..preview }
     }
 }
 
-fn summary(preview: &Preview, others: [Option<String>; 4]) -> String {
+fn summary(preview: &Preview, others: [Option<String>; 5]) -> String {
     let levels = |levels: u64, way: &str, units: i64| {
         (levels > 0)
             .then(|| format!("{} {way} by {}", counted(levels, "level"), counted(units, "unit")))

@@ -58,6 +58,13 @@ impl Problem {
         Self { detail: format!("{} ({hint})", self.detail), ..self }
     }
 
+    /// The refusal of a request that is carried out without `unless_large`.
+    pub(crate) fn implausible(doubts: &[String]) -> Self {
+        let mut problem = Self::unprocessable("implausible", doubts.join("; "));
+        problem.parameters.get_or_insert_default().options.push(RequestOption::UnlessLarge.into());
+        problem
+    }
+
     /// The error in words.
     pub(crate) fn detail(&self) -> &str {
         &self.detail
@@ -91,6 +98,15 @@ impl Problem {
     pub(crate) fn unauthorised() -> Self {
         let detail = "send a token of this cluster: `Authorization: Bearer …`".into();
         Self::new(StatusCode::UNAUTHORIZED, "unauthorised", "No valid token", detail)
+    }
+
+    pub(crate) fn wrong_login() -> Self {
+        let detail = "the name or the password is wrong".into();
+        Self::new(StatusCode::UNAUTHORIZED, "wrong_login", "No valid login", detail)
+    }
+
+    pub(crate) fn throttled(detail: String) -> Self {
+        Self::new(StatusCode::TOO_MANY_REQUESTS, "throttled", "Too many attempts", detail)
     }
 
     pub(crate) fn forbidden(detail: String) -> Self {

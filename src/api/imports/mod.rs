@@ -8,11 +8,13 @@
 //! | `names` | the ledger's SKUs and locations for the names in a file |
 //! | `stock`, `receipt`, `listings`, `skus` | the plan for each kind of file: its checked rows |
 //! | `edits`, `outdated` | the edited rows of our own export; rows of other files that recent movements have overtaken |
+//! | `incoming` | purchase orders and transfers that are on their way |
 //! | `links` | the plan for links to listings of a catalogue |
 //! | `pieces` | the commands for a plan |
 //! | `run` | previews a plan, and carries it out |
 
 pub(crate) mod edits;
+mod incoming;
 mod links;
 mod list;
 mod listings;
@@ -52,8 +54,9 @@ pub use stock::{file_id, movement_input};
 pub use upload::{FILE_BYTES_MAX, WORKBOOK_COMMAND};
 
 pub(crate) const ROUTES: &[Route] = routes! {
-    Read: receipt, receipts;
-    Write: skus, kits, link, layout, stock, receive, listings;
+    Read: receipt, receipts, incoming::list, list::look_up;
+    Stock: layout, stock, receive, incoming::arrived;
+    Write: skus, kits, link, listings;
 };
 
 /// Imports levels or movements.
@@ -159,7 +162,7 @@ pub(super) async fn link(
     import.run_on(move |state| links::plan(state, &channel, &asked)).await.map(Json)
 }
 
-/// Sets the names, barcodes and pictures of SKUs. An empty cell leaves a text as it is. New SKUs are created.
+/// Sets the names, barcodes, pictures, reorder points and costs of SKUs. An empty cell leaves a value as it is. New SKUs are created.
 #[utoipa::path(post, path = "/v1/imports/skus", operation_id = "import_skus", tag = "changes",
     params(ImportQuery, FileQuery),
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),

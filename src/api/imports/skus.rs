@@ -39,9 +39,12 @@ impl SkuRows {
     ) -> Result<(), String> {
         let sku = names::sku(data, &row.sku, reading)?;
         let Some(known) = self.of(sku, row.line) else { return Ok(()) };
+        let DescriptionRow { description, low_at, cost, .. } = row;
+        let new =
+            SkuRow { sku: known.row.sku.clone(), description, components: None, low_at, cost };
         if known.line == row.line {
-            known.row.description = row.description;
-        } else if reading.shop.is_some() || known.row.description == row.description {
+            known.row = new;
+        } else if reading.shop.is_some() || known.row == new {
             // A shop names a SKU with each of its listings.
             reading.leave_out(row.line, "that repeat a SKU");
         } else {
@@ -96,9 +99,13 @@ fn plan(
 }
 
 pub(super) fn texts(data: &Data, file: &Upload) -> Result<Plan, Problem> {
+    let keeps_numbers = data.versions.in_use() >= state::machine::versions::needed_for(4);
     let (mut reading, mut skus) = (Reading::default(), SkuRows::default());
     let rows = sheets::skus::read(file.document(), file.options(), &mut reading);
-    for row in rows.map_err(|fault| file.refusal(&fault))? {
+    for mut row in rows.map_err(|fault| file.refusal(&fault))? {
+        if !keeps_numbers && row.low_at.take().or(row.cost.take()).is_some() {
+            reading.assume("costs and reorder points are left out until all nodes run 0.4".into());
+        }
         let line = row.line;
         skus.describe(data, row, &mut reading).unwrap_or_else(|why| reading.fault(line, why));
     }

@@ -1,5 +1,6 @@
 //! `/v1/stock`: quantities.
 
+mod checks;
 pub(crate) mod days;
 pub(crate) mod export;
 pub(crate) mod lifecycle;
@@ -9,6 +10,7 @@ pub(crate) mod movements;
 pub(crate) mod past;
 pub(crate) mod preorders;
 pub(crate) mod reorder;
+mod report;
 pub(crate) mod reservations;
 pub(crate) mod search;
 pub(crate) mod shortfalls;
@@ -33,8 +35,9 @@ use node::replica::history::History;
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: get, list, movements, days::get, reorder::list, export::reorder::export, shortfalls::list,
         preorders::list, locations::get, location_kinds::list, export::export, export::channel::export, skus::get,
-        lifecycle::kits, reservations::get, reservations::list;
-    Write: movements::post, reservations::post, reservations::confirm, reservations::release,
+        lifecycle::kits, reservations::get, reservations::list, report::sales, report::value, export::value::export;
+    Stock: movements::post;
+    Write: reservations::post, reservations::confirm, reservations::release,
         reservations::extend, skus::put, lifecycle::rename, lifecycle::merge, lifecycle::archive,
         lifecycle::unarchive, locations::put, location_kinds::put;
 };

@@ -10,6 +10,7 @@
 // | data-draft="NAME" on a form | its input outlasts a reload, until its action has succeeded |
 // | data-scan="ID" on a field | Enter adds its text as a line to the textarea with that id |
 // | data-times="ID" on a field | it gets the time at which each line of the textarea with that id was written |
+// | data-all="ID" on a checkbox | it selects all rows of the form with that id |
 // | data-start on a form | it is sent when the page opens, for a preview that takes long. It is not refreshed |
 // | <time datetime> | written in the browser's zone and language |
 "use strict";
@@ -42,7 +43,8 @@ function parse(html) {
 }
 
 // A form keeps its hidden fields too, so that the server learns which numbers the person saw.
-function isInUse(node) {
+function isInUse(node, fresh) {
+  if (node.matches?.(".pick > input")) return node.value === fresh.value;
   if (node.tagName !== "FORM") return false;
   const isTyping = node.contains(document.activeElement) && document.activeElement.matches("input, select, textarea");
   return isTyping || node.matches("[data-changed], [data-start], [aria-busy]");
@@ -51,7 +53,7 @@ function isInUse(node) {
 function morph(old, fresh) {
   Idiomorph.morph(old, fresh, {
     callbacks: {
-      beforeNodeMorphed: (node) => !isInUse(node),
+      beforeNodeMorphed: (node, fresh) => !isInUse(node, fresh),
       beforeNodeRemoved: (node) => !(node.id && node.querySelector("form[data-changed]")),
       beforeAttributeUpdated: (name) => name !== "open",
     },
@@ -144,11 +146,13 @@ function askToSignIn() {
 
 async function signIn(form) {
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
-  const body = new URLSearchParams({ token: form.token.value, zone, offset: -new Date().getTimezoneOffset() });
+  const body = new URLSearchParams({ ...Object.fromEntries(new FormData(form)), zone, offset: -new Date().getTimezoneOffset() });
   const answer = await fetch(form.action, { method: "POST", body }).catch(() => null);
   const refusal = answer ? parse(await answer.text()).querySelector("p")?.textContent : "The server does not answer.";
   form.querySelector(".refused").textContent = refusal ?? "";
   if (!answer?.ok) return;
+  if (form.id === "join") return location.replace("/console/stock");
+  if (form.id === "new-password") say("Your password is changed, and your other sessions have ended.");
   if (!byId("sign-in")) return location.reload();
   form.reset();
   byId("sign-in").close();
@@ -302,7 +306,7 @@ function saveDraft(form) {
   try {
     localStorage.setItem(draftKey(form), JSON.stringify(Object.fromEntries(draftFields(form).map((field) => [field.name, field.value]))));
   } catch {
-    say("This browser cannot keep so much input. Do not reload the page before you have booked it.", true);
+    say("This browser cannot keep so much input. Do not reload the page before you have applied it.", true);
   }
 }
 
@@ -332,6 +336,7 @@ function sendByItself(form) {
 }
 
 document.addEventListener("input", ({ target }) => {
+  if (target.dataset.all) all(`[form="${target.dataset.all}"]`).forEach((box) => (box.checked = target.checked));
   const form = target.form;
   if (!form || "signIn" in form.dataset) return;
   inputs += 1;
@@ -381,13 +386,15 @@ document.addEventListener("keydown", (event) => {
   }
 });
 
-document.addEventListener("focusin", ({ target }) => target.matches(".cell > input") && target.select());
+document.addEventListener("focusin", ({ target }) => target.matches(".cell > input, .grid input, input[readonly]") && target.select());
+document.addEventListener("click", ({ target }) => target.id === "menu" && (target.ariaExpanded = target.ariaExpanded !== "true"));
 document.addEventListener("click", ({ target }) => target.closest("[data-dismiss]")?.closest(".message").remove());
 
 // The start
 
-// A link may carry a token. Browsers do not send this part of an address to any server.
-const linkedToken = new URLSearchParams(location.hash.slice(1)).get("token");
+// A link may carry a token or an invitation. Browsers do not send this part of an address to any server.
+const linked = new URLSearchParams(location.hash.slice(1));
+const linkedToken = linked.get("token");
 if (linkedToken) history.replaceState(null, "", location.pathname + location.search);
 if (byId("content")) {
   // An address that this script has set has no page of its own in the browser's history.
@@ -396,7 +403,14 @@ if (byId("content")) {
   prepare();
   refreshSummary().catch(() => {});
   setTimeout(keepFresh, REFRESH_MS);
+} else if (byId("join")) {
+  const fields = byId("join").elements;
+  fields.invitation.value = linked.get("invitation");
+  Object.assign(fields.name, { value: linked.get("name"), readOnly: linked.has("name") });
+  if (linked.has("name")) fields.new_password.focus();
+  addEventListener("hashchange", () => location.reload());
 } else if (linkedToken) {
-  document.forms[0].token.value = linkedToken;
-  signIn(document.forms[0]);
+  byId("by-token").parentElement.open = true;
+  byId("by-token").token.value = linkedToken;
+  signIn(byId("by-token"));
 }

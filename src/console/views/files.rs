@@ -45,6 +45,8 @@ struct ImportForm {
     reference: String,
     /// True if the goods are ordered, and have not arrived.
     ordered: bool,
+    supplier: Option<String>,
+    due: Option<String>,
     /// The name of a further delivery, or [`TOTALS`].
     delivery: Option<String>,
     new_skus: bool,
@@ -105,7 +107,7 @@ fn label(field: &str) -> String {
     match field {
         "sku" => "SKU".into(),
         "id" => "Id".into(),
-        "kit" => "Pack".into(),
+        "kit" => "Bundle".into(),
         "component" => "Part".into(),
         "channel" => "Shop".into(),
         "expected" => "Ordered".into(),
@@ -129,6 +131,9 @@ async fn offered_locations(
     fits: fn(&LocationRole) -> bool,
 ) -> Result<Vec<String>, Refusal> {
     let mut all = visit.fetch::<Locations>(ApiCall::get(&["v1", "locations"])).await?.locations;
+    if all.is_empty() {
+        all.push("main".into());
+    }
     let unsold = super::attention::locations(visit).await?;
     let shops = super::channels::all(visit).await?.into_iter();
     let sold = shops.flat_map(|shop| {
@@ -163,10 +168,10 @@ impl ImportForm {
             (Some(file), true) => Ok((file.name.clone(), file.bytes.clone())),
             (None, false) => Ok((name.into(), self.list.clone().into())),
             (Some(_), false) => Err(Refusal::new(
-                "There is a list and a file. Empty the list, or book one after the other.",
+                "There is a list and a file. Empty the list, or apply one after the other.",
             )),
             (None, true) => Err(Refusal::new(
-                "There is nothing to book yet. Fill in the list, or choose a file.",
+                "There is nothing to apply yet. Fill in the list, or choose a file.",
             )),
         }
     }
@@ -242,6 +247,8 @@ impl ImportForm {
                 delivery: self.delivery.clone().filter(|name| name != TOTALS),
                 replace: self.delivery.as_deref() == Some(TOTALS),
                 new_skus: self.new_skus,
+                supplier: self.supplier.clone(),
+                due: self.due.clone(),
                 list: Some(
                     if self.ordered { ReceiptUnits::Expected } else { ReceiptUnits::Arrived }
                         .into(),
@@ -269,9 +276,9 @@ impl ImportForm {
 
     fn done(&self, imported: &Imported) -> Done {
         let (Some(id), Some(preview)) = (imported.change, &imported.preview) else {
-            return Done::new("The stock had all of this already, so nothing was booked.");
+            return Done::new("The stock had all of this already, so nothing was recorded.");
         };
-        let mut text = format!("Booked: {}", sentence(&preview.summary));
+        let mut text = format!("Applied: {}", sentence(&preview.summary));
         if imported.bad + imported.refused > 0 {
             let rows = counted(imported.bad + imported.refused, "row");
             text = format!("{text}\nLeft out: {rows}.\n{}", imported.faults.join("\n"));

@@ -22,9 +22,13 @@ mod channels;
 mod count;
 mod files;
 mod orders;
+mod overview;
+mod people;
+mod purchase;
 mod receive;
 mod reorder;
 mod rules;
+mod settings;
 mod stock;
 mod system;
 
@@ -43,10 +47,11 @@ struct Route {
     view: View,
 }
 
-const ROUTES: [&[Route]; 11] = [
+const ROUTES: [&[Route]; 14] = [
     stock::ROUTES,
     attention::ROUTES,
     orders::ROUTES,
+    overview::ROUTES,
     receive::ROUTES,
     count::ROUTES,
     reorder::ROUTES,
@@ -54,6 +59,8 @@ const ROUTES: [&[Route]; 11] = [
     channels::ROUTES,
     audit::ROUTES,
     rules::ROUTES,
+    people::ROUTES,
+    settings::ROUTES,
     system::ROUTES,
 ];
 

@@ -379,6 +379,15 @@ pub enum ApiRequest {
     /// Renames a SKU, or merges it into another.
     #[serde(rename = "since 3: MergeSku")]
     MergeSku(SkuMerge),
+    /// Changes the people who sign in.
+    #[serde(rename = "since 4: People")]
+    People(crate::people::PeopleRequest),
+    /// Takes goods back from an order.
+    #[serde(rename = "since 4: Return")]
+    Return(crate::order::OrderPlace, crate::stock::returns::ReturnedGoods),
+    /// Replaces or removes one of the [settings](crate::Data::settings).
+    #[serde(rename = "since 4: Setting")]
+    Setting(String, Option<crate::channel::connections::Sealed>),
 }
 
 /// An order that a person closes.

@@ -12,7 +12,7 @@ use crate::allocation::shares::SkuWalk;
 use crate::audit::Audits;
 use crate::changes::Changes;
 use crate::channel::Channel;
-use crate::channel::connections::Connections;
+use crate::channel::connections::{Connections, Sealed};
 use crate::channel::erasures::Erasures;
 use crate::collections::Visitor;
 use crate::collections::buckets::Buckets;
@@ -32,12 +32,14 @@ use crate::machine::versions::Versions;
 use crate::notices::Notice;
 use crate::notices::attention::Attention;
 use crate::order::Order;
+use crate::people::People;
 use crate::queue::Queue;
 use crate::skus::Barcodes;
 use crate::stock::Stock;
 use crate::stock::escrow::Quotas;
 use crate::stock::kits::Kits;
 use crate::stock::reservation::Reservation;
+use crate::stock::returns::SaleReturns;
 use crate::sync::checkout::Checkout;
 use crate::sync::drift::Drifts;
 use crate::sync::held::ChannelHold;
@@ -138,6 +140,9 @@ pub struct Data {
     /// The last checkout of each order, by channel and by the channel's id of the order.
     #[serde(with = "formats::since_4")]
     pub checkouts: Expiring<(Id, Id), Checkout>,
+    /// The returns that people have taken, by channel and by the channel's id of the order.
+    #[serde(with = "formats::since_4")]
+    pub returns: Expiring<(Id, Id), SaleReturns>,
     /// The results of audits.
     #[serde(with = "formats::since_4")]
     pub audits: Audits,
@@ -147,6 +152,12 @@ pub struct Data {
     /// Invitations, removed nodes, and the rotation of keys.
     #[serde(with = "formats::since_4")]
     pub trust: ClusterTrust,
+    /// The people who sign in.
+    #[serde(with = "formats::since_4")]
+    pub people: People,
+    /// The settings that were made through the API, by name. Only nodes can read them.
+    #[serde(with = "formats::since_4")]
+    pub settings: BTreeMap<String, Sealed>,
     /// The kinds and the managers of locations.
     #[serde(with = "formats::since_4")]
     pub location_kinds: LocationKinds,
@@ -285,6 +296,11 @@ impl Data {
         {
             visitor.bucket("checkouts", n, writes, &entries);
         }
+        for (n, writes, entries) in
+            self.returns.entries().buckets().filter(|(.., all)| !all.is_empty())
+        {
+            visitor.bucket("returns", n, writes, &entries);
+        }
         if self.connections != Connections::default() {
             visitor.part("connections", &self.connections);
         }
@@ -318,6 +334,12 @@ impl Data {
         }
         if !self.location_kinds.is_empty() {
             visitor.part("location kinds", &self.location_kinds);
+        }
+        if self.people != People::default() {
+            visitor.part("people", &self.people);
+        }
+        if !self.settings.is_empty() {
+            visitor.part("settings", &self.settings);
         }
         if self.trust != ClusterTrust::default() {
             visitor.part("trust", &self.trust);

@@ -6,6 +6,7 @@
 //! | `remainders` | books parts of units |
 //! | `on_hand` | places counts, late reports and corrections in time |
 //! | `request` | checks and applies API requests |
+//! | `returns` | goods that a person takes back from an order |
 //! | `reservation`, `escrow` | reservations; quotas from which a node reserves by itself |
 //! | `kits`, `preorders` | SKUs that consist of others; selling ahead of stock |
 //! | `sold_kits` | the components of kits that were sold without an order |
@@ -18,6 +19,7 @@ pub(crate) mod preorders;
 mod remainders;
 pub(crate) mod request;
 pub mod reservation;
+pub mod returns;
 mod sold_kits;
 
 use serde::{Deserialize, Serialize};
@@ -60,6 +62,9 @@ pub struct Margins {
     pub backorder: i64,
     /// A notice is given when the available units of all locations together fall to this or below.
     pub low_at: Option<i64>,
+    /// What one unit costs the seller, in ten-thousandths of their currency.
+    #[serde(with = "formats::since_4")]
+    pub cost: Option<i64>,
 }
 
 impl Stock {

@@ -53,7 +53,27 @@ impl State {
                 })
             }
             ApiRequest::MergeSku(asked) => AnsweredRequest::Changed(self.merge_sku(work, &asked)),
+            ApiRequest::People(asked) => {
+                match self.data.people.apply(work.stamp.now, work.token.clone(), asked) {
+                    Ok(()) => AnsweredRequest::Changed(Ok(())),
+                    Err(why) => AnsweredRequest::Refused(RequestRefusal::People(why)),
+                }
+            }
             ApiRequest::Letters(letters) => self.letters(work, letters),
+            ApiRequest::Return(order, goods) => {
+                AnsweredRequest::Changed(self.take_return(work, &order, goods))
+            }
+            ApiRequest::Setting(name, value) => {
+                let settings = &mut self.data.settings;
+                settings.remove(&name);
+                if value.is_some() && settings.len() >= limits::STORED_SETTINGS_MAX {
+                    return AnsweredRequest::Refused(RequestRefusal::Invalid(
+                        "there are too many settings".into(),
+                    ));
+                }
+                settings.extend(value.map(|value| (name, value)));
+                AnsweredRequest::Changed(Ok(()))
+            }
             ApiRequest::CloseOrder(asked) => {
                 AnsweredRequest::Changed(self.close_order(work, &asked))
             }
