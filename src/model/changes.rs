@@ -307,6 +307,14 @@ pub struct IncomingGoods {
     pub products: Vec<OrderedProduct>,
 }
 
+/// The filter of the incoming goods.
+#[derive(Default, Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct IncomingQuery {
+    /// Only the goods of this purchase order or transfer.
+    pub reference: Option<String>,
+}
+
 /// The incoming goods that have all arrived.
 #[derive(Default, Deserialize, Serialize, IntoParams)]
 #[into_params(parameter_in = Query)]

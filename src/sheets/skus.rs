@@ -57,6 +57,10 @@ pub fn read(
     }
     columns.settle(&FIELDS, reading)?;
     columns.note_unused("", reading);
+    // A number that nobody asked for does not stop an import of texts.
+    let has_texts = [Name, Barcode, Picture].into_iter().any(|field| columns.has(field));
+    let needed: Vec<Field> =
+        [LowAt, Cost].into_iter().filter(|of| !has_texts || columns.is_named(*of)).collect();
     let (numbers, mut rows) = (table.numbers(&[LowAt], reading), Vec::new());
     table.rows(reading, |row, reading| {
         let Some(sku) = row.sku()? else {
@@ -70,12 +74,19 @@ pub fn read(
         let picture = row.text(Picture).and_then(|all| all.split(", ").next()).map(Into::into);
         let description = Description { name: row.word(Name), barcode, picture };
         description.check()?;
-        let low_at =
-            row.text(LowAt).map(|cell| numbers.whole("reorder_point", cell)).transpose()?;
-        if low_at.is_some_and(|units| !(0..=QUANTITY_MAX).contains(&units)) {
-            return Err(format!("reorder_point: between 0 and {QUANTITY_MAX}"));
-        }
-        let cost = row.text(Cost).map(|cell| crate::number::money("cost", cell)).transpose()?;
+        let mut number =
+            |field, read: &dyn Fn(&str) -> Result<i64, String>| match row.text(field).map(read) {
+                Some(Err(why)) if !needed.contains(&field) => {
+                    reading.assume(format!("a cell of line {} is left out: {why}", row.line));
+                    Ok(None)
+                }
+                read => read.transpose(),
+            };
+        let low_at = number(LowAt, &|cell| match numbers.whole("reorder_point", cell)? {
+            units @ 0..=QUANTITY_MAX => Ok(units),
+            _ => Err(format!("reorder_point: between 0 and {QUANTITY_MAX}")),
+        })?;
+        let cost = number(Cost, &|cell| crate::number::money("cost", cell))?;
         rows.push(DescriptionRow { line: row.line, sku, description, low_at, cost });
         Ok(())
     })?;

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::limits::{PEOPLE_MAX, PERSON_INVITATION_MS, PERSON_SESSION_MS, PERSON_SESSIONS_MAX};
 use crate::links::names::composed;
-use crate::{Key, Millis};
+use crate::{Data, Key, Millis};
 
 /// All people of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -173,8 +173,7 @@ impl People {
         }
     }
 
-    /// Carries out the request of the person or token `by`.
-    pub(crate) fn apply(
+    fn apply(
         &mut self,
         now: Millis,
         by: Option<String>,
@@ -196,12 +195,12 @@ impl People {
             }
             PeopleRequest::SetRole(name, role) => {
                 if role != PersonRole::Owner {
-                    self.end_ownership(&name)?;
+                    self.check_other_owner(&name)?;
                 }
                 self.named_mut(&name)?.role = role;
             }
             PeopleRequest::Remove(name) => {
-                self.end_ownership(&name)?;
+                self.check_other_owner(&name)?;
                 Arc::make_mut(&mut self.known).remove(&login(&name));
             }
             PeopleRequest::SignIn(sign_in) => self.sign_in(now, sign_in)?,
@@ -249,16 +248,10 @@ impl People {
         Ok(())
     }
 
-    /// Ends the invitations that a person has made, with which they could come back under another name.
-    fn end_ownership(&mut self, name: &str) -> Result<(), PeopleRefusal> {
-        let name = self.named(name).ok_or(PeopleRefusal::Unknown)?.name.clone();
-        if self.owners().eq([&name]) {
-            return Err(PeopleRefusal::LastOwner);
-        }
-        for invited in self.all_mut().filter(|of| of.invited_by.as_ref() == Some(&name)) {
-            invited.invitation = None;
-        }
-        Ok(())
+    /// Checks that a person is not the last owner.
+    fn check_other_owner(&self, name: &str) -> Result<(), PeopleRefusal> {
+        let name = &self.named(name).ok_or(PeopleRefusal::Unknown)?.name;
+        if self.owners().eq([name]) { Err(PeopleRefusal::LastOwner) } else { Ok(()) }
     }
 
     fn sign_in(&mut self, now: Millis, sign_in: SignIn) -> Result<(), PeopleRefusal> {
@@ -277,5 +270,50 @@ impl People {
         person.sessions.push(Ticket { hash: session, ends: now + PERSON_SESSION_MS });
         person.signed_in = Some(now);
         Ok(())
+    }
+}
+
+impl Data {
+    /// Carries out the request of the person or token `by`.
+    pub(crate) fn change_people(
+        &mut self,
+        now: Millis,
+        by: Option<String>,
+        request: PeopleRequest,
+    ) -> Result<(), PeopleRefusal> {
+        let mut former: Vec<String> = self.people.owners().cloned().collect();
+        self.people.apply(now, by, request)?;
+        former.retain(|name| self.people.owners().all(|owner| owner != name));
+        for name in former {
+            self.end_invitations_by(&name);
+        }
+        Ok(())
+    }
+
+    /// Ends the invitations of people and nodes that a person or a token has made. With these, they could come back.
+    pub(crate) fn end_invitations_by(&mut self, name: &str) {
+        for invited in self.people.all_mut().filter(|of| of.invited_by.as_deref() == Some(name)) {
+            invited.invitation = None;
+        }
+        self.trust.invitations.retain(|_, open| open.made_by != name);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::trust::OpenInvitation;
+
+    // A node's invitation yields the keys of the cluster.
+    #[test]
+    fn a_removed_owner_keeps_no_invitation_of_a_node() {
+        let mut data = Data::default();
+        for (key, name) in [([1; 16], "Ann"), ([2; 16], "Bob")] {
+            data.people.add(name, PersonRole::Owner).unwrap();
+            data.people.named_mut(name).unwrap().password = Some("hash".into());
+            data.trust.invitations.insert(key, OpenInvitation { ends: 9, made_by: name.into() });
+        }
+        data.change_people(0, None, PeopleRequest::Remove("bob".into())).unwrap();
+        assert!(data.trust.invitations.values().map(|open| &open.made_by).eq(["Ann"]));
     }
 }

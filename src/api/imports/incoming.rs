@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::State;
 use axum::http::HeaderMap;
+use sheets::name::folded;
 use sheets::{Hint, Reading};
 use state::changes::{ChangeKind, PurchaseTerms, Receipt, ReceivedLine};
 use state::limits::NAME_LEN_MAX;
@@ -15,7 +16,9 @@ use super::run::Import;
 use crate::http::extract::{Json, Query};
 use crate::http::view;
 use crate::{AdminApi, Problem, changes};
-use model::changes::{ArrivalQuery, ImportQuery, Imported, IncomingGoods, ReceiptQuery};
+use model::changes::{
+    ArrivalQuery, ImportQuery, Imported, IncomingGoods, IncomingQuery, ReceiptQuery,
+};
 use model::orders::OrderedProduct;
 use model::page::{ListPage, Paging};
 
@@ -56,15 +59,23 @@ pub(super) struct Destinations<'a> {
     reference: &'a str,
     receipt: &'a Receipt,
     /// The location of a SKU that was not ordered.
-    usual: &'a str,
+    usual: Id,
 }
 
 impl<'a> Destinations<'a> {
     pub(super) fn of(data: &'a Data, reference: &'a str, receipt: &'a Receipt) -> Self {
         let ordered = receipt.lines.iter().filter(|(_, line)| line.expected.is_some());
-        let all: BTreeSet<&str> = ordered.map(|((_, location), _)| location.as_str()).collect();
-        let usual =
-            all.first().filter(|_| all.len() == 1).copied().unwrap_or(data.default_location());
+        let mut all: BTreeSet<Id> = ordered.map(|((_, location), _)| location.into()).collect();
+        if all.is_empty() {
+            // A transfer has no file.
+            for_each(data, |_, location, under, _| {
+                all.extend((under == reference).then(|| location.clone()));
+            });
+        }
+        let usual = all
+            .pop_first()
+            .filter(|_| all.is_empty())
+            .unwrap_or_else(|| data.default_location().into());
         Self { data, reference, receipt, usual }
     }
 
@@ -78,8 +89,11 @@ impl<'a> Destinations<'a> {
                 || line.is_some_and(|of| of.expected.is_some())
         });
         let awaited: Vec<Id> = awaited.map(|(at, _)| at).collect();
+        // A repeated file must not put its goods at a second location.
+        let has_line = |at: &str| self.receipt.lines.contains_key(&(sku.into(), at.into()));
         let location = match awaited.as_slice() {
-            [] => self.usual,
+            [] if has_line(default) && !has_line(&self.usual) => default,
+            [] => &self.usual,
             [only] => only,
             several if several.iter().any(|at| at == default) => default,
             several => {
@@ -109,11 +123,26 @@ fn for_each(data: &Data, mut each: impl FnMut(&Id, &Id, Id, i64)) {
     }
 }
 
+/// A reference, in the letter case of its earlier files or of its goods on their way.
+pub(super) fn spelling(data: &Data, reference: &str) -> Id {
+    let known = known_as(data, reference);
+    let mut found = None;
+    if data.receipt(known).is_none() {
+        for_each(data, |_, _, under, _| {
+            if under == known || found.is_none() && folded(&under).eq(folded(known)) {
+                found = Some(under);
+            }
+        });
+    }
+    found.unwrap_or_else(|| known.into())
+}
+
 /// The purchase orders and transfers whose goods are on their way, by reference and location.
-#[utoipa::path(get, path = "/v1/incoming", operation_id = "list_incoming", tag = "changes", params(Paging),
+#[utoipa::path(get, path = "/v1/incoming", operation_id = "list_incoming", tag = "changes", params(IncomingQuery, Paging),
     responses((status = 200, body = ListPage<IncomingGoods>)))]
 pub(super) async fn list(
     State(admin): State<AdminApi>,
+    Query(asked): Query<IncomingQuery>,
     Query(paging): Query<Paging>,
 ) -> Result<Json<ListPage<IncomingGoods>>, Problem> {
     let position = |cursor| serde_json::from_slice::<(Id, Id)>(&hex::decode(cursor).ok()?).ok();
@@ -132,7 +161,9 @@ pub(super) async fn list(
                 sum.products.push(OrderedProduct { sku: sku.to_string(), name, units });
             }
         });
-        sums.retain(|key, _| Some(key) > after.as_ref());
+        sums.retain(|key, _| {
+            Some(key) > after.as_ref() && asked.reference.as_ref().is_none_or(|of| *of == key.0)
+        });
         let last = sums.keys().nth(paging.limit() - 1).filter(|_| sums.len() > paging.limit());
         let next = last.and_then(|last| serde_json::to_vec(last).ok()).map(hex::encode);
         let items = sums.into_iter().take(paging.limit()).map(|((reference, at), mut sum)| {
@@ -177,7 +208,7 @@ fn rest(data: &Data, asked: &ArrivalQuery) -> Result<Plan, Problem> {
         });
         (!rows.is_empty()).then(|| (reference.to_string(), rows))
     };
-    let found = open(&asked.reference).or_else(|| open(known_as(data, &asked.reference)));
+    let found = open(&asked.reference).or_else(|| open(&spelling(data, &asked.reference)));
     let missing = || Problem::missing(format!("nothing is on its way under {:?}", asked.reference));
     let (reference, rows) = found.ok_or_else(missing)?;
     let receipt = data.receipt(&reference).unwrap_or_default();

@@ -32,10 +32,9 @@ pub(super) fn plan(
     places: &LocationQuery,
     options: &ReceiptQuery,
 ) -> Result<Plan, Problem> {
-    let (reference, delivery) = (
-        known_as(data, &options.reference),
-        options.delivery.as_deref().unwrap_or_default().trim(),
-    );
+    let reference = incoming::spelling(data, &options.reference);
+    let (reference, delivery) =
+        (reference.as_str(), options.delivery.as_deref().unwrap_or_default().trim());
     if reference.is_empty() || reference.len().max(delivery.len()) > NAME_LEN_MAX {
         let why =
             format!("a reference has 1 to {NAME_LEN_MAX} bytes, and so has the name of a delivery");

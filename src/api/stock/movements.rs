@@ -55,7 +55,8 @@ pub(crate) async fn post(
     for asked in request.movements {
         let replica = admin.read();
         let data = replica.state().data();
-        let mut checked = check(asked, &main, data);
+        let awaited = awaited_at(&asked, data);
+        let mut checked = check(asked, awaited.as_deref().unwrap_or(&main), data);
         notes.push(checked.as_mut().ok().and_then(|movement| checks.respell(movement)));
         if let Some(movement) = checked.as_ref().ok().filter(|_| unless_large) {
             checks.doubts.extend(implausible(data, movement));
@@ -116,6 +117,17 @@ impl AdminApi {
             (_, answer) => Err(Problem::internal(format!("unexpected answer {answer:?}"))),
         }
     }
+}
+
+/// The only location that expects the goods of a receipt under its reference.
+fn awaited_at(input: &MovementInput, data: &Data) -> Option<state::Id> {
+    let reference =
+        input.reference.as_deref().filter(|_| input.kind.name() == MovementKind::Receipt.name())?;
+    let levels = data.stock.get(data.sku_named(&input.sku))?.levels.iter();
+    let mut all = levels.filter(|(at, level)| {
+        level.incoming.contains_key(reference) && data.check_writable(at).is_ok()
+    });
+    all.next().filter(|_| all.next().is_none()).map(|(at, _)| at)
 }
 
 /// Converts a movement to a request for the state, with `main` as the default location. The error says what is

@@ -23,10 +23,10 @@
   let isAsking = false;
   let isOffline = false;
 
-  /** The lines of the list, newest first. A pasted table has none. */
+  /** The lines of the list, newest first. A pasted table has none: a comma alone may also precede a quantity. */
   function lines() {
     const all = textarea().value.split("\n").filter((line) => line.trim() && line.length < QUERY_MAX);
-    return /[\t;,]/.test(all[0] ?? "") ? [] : all.reverse();
+    return /[\t;]|,(?!\s*\d+\s*$)/.test(all[0] ?? "") ? [] : all.reverse();
   }
 
   /** One row for each product, and for each line without one. */

@@ -8,7 +8,9 @@ use crate::filters;
 use crate::reply::{self, Done, Outcome};
 use crate::visit::Visit;
 use client::ApiCall;
-use model::changes::{ArrivalQuery, Imported, IncomingGoods, ReceiptDetails, ReceiptSummary};
+use model::changes::{
+    ArrivalQuery, Imported, IncomingGoods, IncomingQuery, ReceiptDetails, ReceiptSummary,
+};
 use model::page::{ListPage, Paging};
 
 pub(super) const ROUTES: &[Route] =
@@ -41,20 +43,28 @@ async fn page(visit: &Visit) -> Outcome {
     let Wanted { reference, older, after, .. } = visit.input()?;
     let paging = Paging { limit: Some(ORDERS), cursor: older };
     let incoming = Paging { limit: Some(ORDERS), cursor: after };
+    let order: Option<ReceiptDetails> =
+        visit.find(ApiCall::get(&["v1", "receipts", &reference])).await?;
+    let own = IncomingQuery { reference: order.as_ref().map(|order| order.reference.clone()) };
     let page = ReceivePage {
         visit,
         locations: files::locations(visit).await?,
-        order: visit.find(ApiCall::get(&["v1", "receipts", &reference])).await?,
+        order,
         orders: visit.fetch(ApiCall::get(&["v1", "receipts"]).query(&paging)).await?,
-        incoming: visit.fetch(ApiCall::get(&["v1", "incoming"]).query(&incoming)).await?,
+        incoming: visit
+            .fetch(ApiCall::get(&["v1", "incoming"]).query(&own).query(&incoming))
+            .await?,
         reference,
     };
     reply::page("Receive", &page)
 }
 
 impl ReceivePage<'_> {
-    fn is_open(order: &ReceiptDetails) -> bool {
-        order.lines.iter().any(|line| line.open > Some(0))
+    /// Returns true if goods are on their way that the lines of the order lack, as the other products of a transfer.
+    fn has_unlisted(&self) -> bool {
+        let lines = self.order.iter().flat_map(|order| &order.lines);
+        let listed: i64 = lines.filter_map(|line| line.open).map(|open| open.max(0)).sum();
+        self.incoming.items.iter().map(|goods| goods.units).sum::<i64>() > listed
     }
 }
 

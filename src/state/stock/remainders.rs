@@ -65,7 +65,7 @@ impl Level {
             Cancellation => after.committed -= amount,
             Fulfilment => {
                 (after.on_hand, after.committed) =
-                    (after.on_hand - amount, after.committed - amount)
+                    (after.on_hand - amount, after.committed - amount);
             }
             Return => after.on_hand += amount,
             Hold => after.reserved += amount,

@@ -54,7 +54,7 @@ impl State {
             }
             ApiRequest::MergeSku(asked) => AnsweredRequest::Changed(self.merge_sku(work, &asked)),
             ApiRequest::People(asked) => {
-                match self.data.people.apply(work.stamp.now, work.token.clone(), asked) {
+                match self.data.change_people(work.stamp.now, work.token.clone(), asked) {
                     Ok(()) => AnsweredRequest::Changed(Ok(())),
                     Err(why) => AnsweredRequest::Refused(RequestRefusal::People(why)),
                 }
@@ -64,6 +64,11 @@ impl State {
                 AnsweredRequest::Changed(self.take_return(work, &order, goods))
             }
             ApiRequest::Setting(name, value) => {
+                if let Some(token) =
+                    name.strip_prefix("token.").filter(|_| self.data.settings.contains_key(&name))
+                {
+                    self.data.end_invitations_by(token);
+                }
                 let settings = &mut self.data.settings;
                 settings.remove(&name);
                 if value.is_some() && settings.len() >= limits::STORED_SETTINGS_MAX {

@@ -156,6 +156,11 @@ impl State {
                 };
                 self.book_and_hear(work, &booking).map_err(BookingRefusal::reason)?;
             }
+            // A count since the shop's restock may or may not have had these goods.
+            let count = self.data.standing_count(&part, &home).filter(|_| restocked > 0);
+            if count.is_some_and(|count| count.at >= line.goods_time().unwrap_or(line.version)) {
+                self.ask_for_count(work, &part, &home);
+            }
             known.unmatched.push((part, (units - restocked) * each));
         }
         known.taken.push(goods);
@@ -198,6 +203,11 @@ impl State {
         let known =
             self.data.location_kinds.stated.keys().find(|at| at.eq_ignore_ascii_case(DAMAGED));
         let location = known.cloned().unwrap_or_else(|| DAMAGED.into());
+        if known.is_some() && self.data.location_kind(&location) != LocationKind::NotForSale {
+            return Err(alloc::format!(
+                "stock at {location:?} is for sale: change the kind of that location first"
+            ));
+        }
         match self.put_location_kind(work, &location, Some(LocationKind::NotForSale)) {
             Reply::Rejected(why) => Err(why),
             _ => Ok(location),

@@ -375,3 +375,19 @@ fn a_unit_without_an_owner_is_found() {
     node.movements.retain(|of| of.kind != MovementKind::Sale);
     assert!(committed_has_owners(&node.state, &node.movements).is_err());
 }
+
+// The count may or may not have had the parcel, so the return can leave the stock one unit off.
+#[test]
+fn a_count_between_a_restock_and_its_parcel_asks_for_another() {
+    let restock = "deliver shop w1\norder 1 v2h L1=MUG*1+shipped:1+returned:1";
+    for (steps, is_asked) in [
+        (["file count MUG 10", "wait 3h", restock], false),
+        (["wait 3h", restock, "file count MUG 10"], true),
+    ] {
+        let all = ["channel shop main silent", "receipt MUG 11"].into_iter().chain(steps);
+        let node =
+            crate::scripts::played(all.chain(["take-back shop 1 MUG damaged=1"]).map(Into::into));
+        let data = node.state.data();
+        assert_eq!(data.needs_count(&data.level("MUG", "main").unwrap()), is_asked);
+    }
+}

@@ -67,6 +67,18 @@ async fn goods_arrive_where_they_were_sent() {
     assert_eq!(node.get("/v1/skus/MUG").await["low_at"], 12);
     command("change undo last --yes").ends(0, "");
     assert_eq!(node.get("/v1/skus/MUG").await["low_at"], 3);
+
+    // The cups are no part of the transfer. They went to the first location, and with the same file to Leeds too.
+    command("stock receive CUP 1").ends(0, "applied");
+    command("stock transfer MUG 5 --to Leeds --reference T-1").ends(0, "applied");
+    for _ in 0..2 {
+        upload(node, "/v1/imports/receipt?reference=t-1", "sku,arrived\nMUG,3\nCUP,2\n").await;
+    }
+    assert_eq!(node.get("/v1/incoming?reference=T-1").await["items"][0]["units"], 2);
+    command("stock receive MUG 2 --reference T-1").ends(0, "applied");
+    assert_eq!(on_hand().await, [5050, 20]);
+    let cups = &node.get("/v1/stock/CUP").await["locations"];
+    assert_eq!([&cups["main"]["on_hand"], &cups["Leeds"]["on_hand"]], [1, 2]);
 }
 
 // A decimal comma would multiply the value by a hundred, or a supplier's goods would be in the accounts.
@@ -92,7 +104,11 @@ async fn the_report_has_the_value_of_the_own_stock() {
         ("7", 200, "14.00"),
     ] {
         let row = json!({ "sku": "MUG", "name": "=Mug", "cost": cost });
-        assert_eq!(node.post("/v1/imports/skus", &row).await.status, status, "{cost}");
+        assert_eq!(node.post("/v1/imports/skus", &row).await.status, 200, "{cost}");
+        if status != 200 {
+            let alone = json!({ "sku": "MUG", "cost": cost });
+            assert_eq!(node.post("/v1/imports/skus", &alone).await.status, status, "{cost}");
+        }
         assert_eq!(node.get("/v1/report/value").await["value"], value, "{cost}");
     }
     let command = |words| run(&mut at(node, words));

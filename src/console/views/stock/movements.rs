@@ -1,5 +1,7 @@
 //! The movements that a person has typed.
 
+use sha2::{Digest, Sha256};
+
 use crate::filters::sentence;
 use crate::reply::Refusal;
 use crate::visit::{Visit, whole};
@@ -60,8 +62,11 @@ pub(super) async fn record(
     visit: &Visit,
     mut movements: Vec<MovementInput>,
 ) -> Result<Result<(), Refusal>, Refusal> {
-    for (number, movement) in movements.iter_mut().enumerate() {
-        movement.id = format!("console:{}:{number}", visit.once());
+    // A repeated action may leave out the rows that are done, so an id must not depend on a position.
+    for movement in &mut movements {
+        let sku =
+            Sha256::digest(&movement.sku).first_chunk().copied().map_or(0, u64::from_be_bytes);
+        movement.id = format!("console:{}:{sku:x}", visit.once());
     }
     let query = MovementsQuery { unless_large: !visit.has("sure") };
     let call = ApiCall::post(&["v1", "movements"])
