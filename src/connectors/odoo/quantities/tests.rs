@@ -92,6 +92,14 @@ async fn what_is_reserved_is_on_hand() {
     assert_eq!(bodies(&fake, APPLY), [json!({ "ids": [933], "context": context })]);
 }
 
+/// A push of whole units would write off the half unit, from which kits are sold.
+#[tokio::test]
+async fn a_part_of_a_unit_stays() {
+    let fake = database(vec![json!([quant(33, None, 20.5, 0.0)])], (200, Value::Null)).await;
+    client(&fake).set(&[row("33", 20, 19)], "a").await.unwrap();
+    assert_eq!(bodies(&fake, CREATE)[0]["vals_list"][0]["inventory_quantity"], 19.5);
+}
+
 /// A conflict is answered 200, although nothing was applied.
 #[tokio::test]
 async fn a_conflict_is_no_success() {

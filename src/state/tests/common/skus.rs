@@ -76,6 +76,10 @@ fn row(node: &Node, what: &str, sku: String, rest: &[&str]) -> (ChangeKind, Chan
                 ChangeRows::Receipt { reference: "PO".into(), delivery: String::new(), lines },
             )
         }
+        "sale" => {
+            let request = super::request(&id, MovementKind::Sale, &sku, units());
+            (ChangeKind::Movements, ChangeRows::Movements(vec![request]))
+        }
         "count" => {
             let difference = units() - node.state.data().level(&sku, "main").unwrap().on_hand;
             let at = rest.get(1).map(|time| super::START + super::words::duration(time));
