@@ -238,6 +238,10 @@ async fn the_api_is_closed_and_says_no_in_one_shape() {
             let answer = node.api(&method, &concrete, &[], "").await.unwrap();
             if open.contains(path.as_str()) {
                 assert_eq!(answer.status, 200, "{method} {path}");
+            } else if (method.as_str(), path.as_str()) == ("POST", "/v1/session") {
+                // A sign-in has a password instead of a token.
+                let guess = r#"{"name": "Ann", "password": "a wrong password"}"#;
+                assert_problem(&node.api(&method, path, &[], guess).await.unwrap(), 401);
             } else if path != "/cluster/join" {
                 assert_problem(&answer, 401);
                 assert_eq!(answer.header("www-authenticate"), "Bearer");
