@@ -40,7 +40,7 @@ impl Amount {
         }
     }
 
-    /// The whole amount in [ticks](Self::TICKS).
+    /// The amount in [ticks](Self::TICKS).
     #[must_use]
     pub fn ticks(self) -> i128 {
         i128::from(self.whole) * Self::TICKS + i128::from(self.ticks)
@@ -86,7 +86,7 @@ impl Amount {
         times.try_into().unwrap_or(if times < 0 { i64::MIN } else { i64::MAX })
     }
 
-    /// The same, rounded up.
+    /// The number of times that `each` fits into it, rounded up.
     #[must_use]
     pub fn div_ceil(self, each: Self) -> i64 {
         (-self).div_floor(each).saturating_neg()

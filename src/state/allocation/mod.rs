@@ -142,7 +142,7 @@ impl Data {
         self.scarcest(sku, |part| self.available_part(part, location))
     }
 
-    /// The same, with the part of a unit that a component has for its kits.
+    /// The available units, with the part of a unit that a component has for its kits.
     pub(crate) fn available_amount(&self, sku: &str, location: &str) -> Amount {
         self.spare(sku, location) + self.available(sku, location)
     }
@@ -179,7 +179,7 @@ impl Data {
         self.scarcest(sku, |part| self.free_part(part, location, is_first, &mut exposures))
     }
 
-    /// The same for a stocked SKU, with the part of a unit.
+    /// The free units of a stocked SKU, with the part of a unit.
     fn free_part(
         &self,
         part: &str,
