@@ -221,6 +221,43 @@ fn assert_problem(answer: &Answer, status: u16) {
     }
 }
 
+/// Routes that the API's document must have.
+const DESCRIBED: &[&str] = &[
+    "/v1/stock",
+    "/v1/stock/{sku}",
+    "/v1/movements",
+    "/v1/shortfalls",
+    "/v1/notices",
+    "/v1/locations",
+    "/v1/export",
+    "/v1/reservations",
+    "/v1/reservations/{id}",
+    "/v1/reservations/{id}/confirm",
+    "/v1/reservations/{id}/release",
+    "/v1/reservations/{id}/extend",
+    "/v1/orders/{channel}/{order}",
+    "/v1/topics/{topic}/dead",
+    "/v1/skus/{sku}",
+    "/v1/policies",
+    "/v1/explain/{channel}/{sku}",
+    "/v1/allocations/rebalance",
+    "/v1/channels",
+    "/v1/channels/{channel}",
+    "/v1/channels/{channel}/places",
+    "/v1/drifts",
+    "/v1/drifts/{id}/accept",
+    "/cluster/status",
+    "/cluster/init",
+    "/cluster/members",
+    "/cluster/members/{id}/promote",
+    "/cluster/members/{id}/demote",
+    "/cluster/members/{id}",
+    "/cluster/transfer-leadership",
+    "/cluster/snapshot",
+    "/metrics",
+    "/readyz",
+];
+
 // A route without a check of the token would let anyone change stock. And an error in another format would break
 // every client.
 #[tokio::test(flavor = "multi_thread")]
@@ -251,41 +288,7 @@ async fn the_api_is_closed_and_says_no_in_one_shape() {
         }
     }
     assert!(routes >= 25, "only {routes} routes are described");
-    for path in [
-        "/v1/stock",
-        "/v1/stock/{sku}",
-        "/v1/movements",
-        "/v1/shortfalls",
-        "/v1/notices",
-        "/v1/locations",
-        "/v1/export",
-        "/v1/reservations",
-        "/v1/reservations/{id}",
-        "/v1/reservations/{id}/confirm",
-        "/v1/reservations/{id}/release",
-        "/v1/reservations/{id}/extend",
-        "/v1/orders/{channel}/{order}",
-        "/v1/topics/{topic}/dead",
-        "/v1/skus/{sku}",
-        "/v1/policies",
-        "/v1/explain/{channel}/{sku}",
-        "/v1/allocations/rebalance",
-        "/v1/channels",
-        "/v1/channels/{channel}",
-        "/v1/channels/{channel}/places",
-        "/v1/drifts",
-        "/v1/drifts/{id}/accept",
-        "/cluster/status",
-        "/cluster/init",
-        "/cluster/members",
-        "/cluster/members/{id}/promote",
-        "/cluster/members/{id}/demote",
-        "/cluster/members/{id}",
-        "/cluster/transfer-leadership",
-        "/cluster/snapshot",
-        "/metrics",
-        "/readyz",
-    ] {
+    for path in DESCRIBED {
         assert!(api["paths"][path].is_object(), "{path} is not described");
     }
     let booking = r#"{"movements": [{"id": "m", "kind": "receipt", "sku": "A", "quantity": 1}]}"#;
