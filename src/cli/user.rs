@@ -48,7 +48,7 @@ enum UserCommand {
 struct NameAndRole {
     /// The name with which the person signs in.
     name: String,
-    /// What they may do.
+    /// The role, which sets the person's permissions.
     #[arg(long, value_parser = one_of::<UserRole>())]
     role: OpenEnum<UserRole>,
 }

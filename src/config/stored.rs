@@ -16,7 +16,7 @@ pub type SettingValues = BTreeMap<String, String>;
 pub const SECRET_KEYS: [&str; 5] = ["password", "url", "key", "s3.secret_access_key", "secret"];
 const VALUE_LEN_MAX: usize = 2_000;
 
-/// What became of the cluster's settings on this node.
+/// The status of the cluster's settings on this node.
 #[derive(Clone, Debug, Default)]
 pub struct StoredSettings {
     /// The names of those in use.

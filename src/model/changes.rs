@@ -88,7 +88,7 @@ pub struct ReceiptQuery {
     /// Also take a list as it was typed or scanned, as a count does. Its units are `arrived` or `expected`.
     #[param(value_type = Option<String>)]
     pub list: Option<OpenEnum<ReceiptUnits>>,
-    /// Who sends the goods.
+    /// The name of the supplier.
     pub supplier: Option<String>,
     /// The day on which they are due, such as 2027-01-31.
     pub due: Option<String>,
@@ -279,7 +279,7 @@ pub struct ReceiptLineDetails {
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct ReceiptDetails {
     pub reference: String,
-    /// Who sends the goods.
+    /// The name of the supplier.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub supplier: Option<String>,
     /// The day on which they are due, such as 2027-01-31.
@@ -296,7 +296,7 @@ pub struct IncomingGoods {
     /// Empty for movements that named none.
     pub reference: String,
     pub location: String,
-    /// Who sends the goods.
+    /// The name of the supplier.
     pub supplier: Option<String>,
     /// The day on which they are due, such as 2027-01-31.
     pub due: Option<String>,

@@ -135,7 +135,7 @@ pub(super) struct ReceiptArgs {
     /// Also take a scanner's list: no header, and in each line a SKU or a barcode, with a quantity or for one unit.
     #[arg(long, num_args = 0..=1, default_missing_value = "arrived", value_parser = one_of::<ReceiptUnits>())]
     list: Option<OpenEnum<ReceiptUnits>>,
-    /// Who sends the goods of this purchase order.
+    /// The supplier of this purchase order.
     #[arg(long)]
     supplier: Option<String>,
     /// The day on which they are due, such as 2027-01-31.

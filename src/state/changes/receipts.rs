@@ -30,7 +30,7 @@ const IN_ERP: &str = "received in the ERP";
 /// What a purchase order says besides its lines.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PurchaseTerms {
-    /// Who sends the goods.
+    /// The name of the supplier.
     pub supplier: Option<String>,
     /// The day on which they are due, as `2027-01-31`.
     pub due: Option<String>,
