@@ -8,7 +8,7 @@ use utoipa::{IntoParams, ToSchema};
 use crate::audits::Verification;
 use crate::channels::ChannelDetails;
 use crate::conditions::template::fill;
-use crate::conditions::{Action, Code, Severity};
+use crate::conditions::{Action, Code, Severity, short_id};
 use crate::{OpenEnum, named_enum};
 
 /// How much of the list to return.
@@ -29,7 +29,7 @@ pub struct AttentionQuery {
 pub struct AttentionList {
     /// The number of items of all kinds, without hidden ones.
     pub total: usize,
-    /// Set if this node can book nothing, and its numbers may be old.
+    /// Set if this node can record nothing, and its numbers may be old.
     pub alarm: Option<String>,
     /// The kinds that have items, the most urgent first.
     pub groups: Vec<AttentionGroup>,
@@ -103,7 +103,7 @@ pub struct AttentionGroup {
     pub title: String,
     /// True if customers may buy units that are not there, or have done so.
     pub urgent: bool,
-    /// The commands that look into these items, or cure them.
+    /// The commands that look into these items, or fix them.
     pub command: String,
     /// The number of its items.
     pub total: usize,
@@ -136,7 +136,7 @@ pub struct AttentionItem {
     pub version: String,
     /// Set while it is snoozed or dismissed.
     pub hidden: Option<Hiding>,
-    /// The fault, in a sentence.
+    /// The problem, in a sentence.
     pub text: String,
     /// The reason, as a shop, a file or the node gave it.
     pub reason: Option<String>,
@@ -159,7 +159,12 @@ pub struct AttentionItem {
 
 impl AttentionItem {
     fn filled(&self, template: &str, number: fn(&str) -> String) -> Option<String> {
-        fill(template, &|name| self.parameters.get(name).cloned(), number)
+        let shown = |name: &str| {
+            let value = self.parameters.get(name)?;
+            let is_id = matches!(name, "listing" | "leaving" | "place");
+            Some(if is_id { short_id(value).to_owned() } else { value.clone() })
+        };
+        fill(template, &shown, number)
     }
 
     /// The fact in this release's words, or in the node's if the code is unknown. `number` formats counts.
@@ -169,7 +174,7 @@ impl AttentionItem {
         own.unwrap_or_else(|| self.text.clone())
     }
 
-    /// The cure, in the same way.
+    /// The fix, in the same way.
     #[must_use]
     pub fn next_step(&self) -> String {
         let own = self.code.known().and_then(|code| self.filled(code.spec().cure, str::to_owned));
@@ -205,7 +210,7 @@ impl AttentionItem {
             .fold(self.sentence(str::to_owned), |text, reason| format!("{text} Reason: {reason}"))
     }
 
-    /// The cure with its command.
+    /// The fix with its command.
     #[must_use]
     pub fn advice(&self) -> String {
         let advice = self

@@ -22,7 +22,7 @@ pub async fn send(config: &ChatConfig, message: &Message<'_>) -> Result<(), Stri
     let body = Full::new(Bytes::from(body(config.kind, message).to_string()));
     let request = Request::post(config.url.expose());
     let request = request.header(CONTENT_TYPE, "application/json");
-    let request = request.body(body).map_err(|_| "its url is no URL")?;
+    let request = request.body(body).map_err(|_| "its webhook URL is not valid")?;
     let response = https().request(request).await.map_err(|error| root(&error))?;
     let (head, body) = response.into_parts();
     if head.status.is_success() {
@@ -31,7 +31,7 @@ pub async fn send(config: &ChatConfig, message: &Message<'_>) -> Result<(), Stri
     let body = Limited::new(body, REASON_BYTES_MAX).collect().await;
     let body = body.map(Collected::to_bytes).unwrap_or_default();
     let answer = ApiAnswer { status: head.status, headers: head.headers, body };
-    Err(format!("its webhook answers {}", answer.complaint()))
+    Err(format!("its webhook responds with {}", answer.complaint()))
 }
 
 fn body(kind: ChatKind, message: &Message<'_>) -> Value {

@@ -83,7 +83,7 @@ pub async fn get(mut url: String, redirects: Reach) -> Result<(Incoming, Option<
                 changed.and_then(|time| u64::try_from(time.timestamp().as_millisecond()).ok());
             return Ok((body, changed));
         } else {
-            return Err(format!("its server answers {}", head.status));
+            return Err(format!("its server responds with {}", head.status));
         }
     }
     Err(format!("it redirects more than {REDIRECTS_MAX} times"))

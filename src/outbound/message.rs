@@ -53,12 +53,12 @@ impl<'a> Message<'a> {
         let name = |section: &Section<'_>| format!("{} ({})", section.title, section.items.len());
         let mut kinds: Vec<_> = sections.iter().take(SUBJECT_KINDS_MAX).map(name).collect();
         kinds.extend((sections.len() > SUBJECT_KINDS_MAX).then(|| "and more".into()));
-        let subject = format!("stockraft needs you: {}", kinds.join(", "));
+        let subject = format!("stockraft needs attention: {}", kinds.join(", "));
         Self {
             subject,
             sections,
             text: Vec::new(),
-            ending: format!("Waiting in all: {}. See {}", list.total, link(config)),
+            ending: format!("Open items: {}. See {}", list.total, link(config)),
         }
     }
 
@@ -102,7 +102,7 @@ impl<'a> Message<'a> {
     #[must_use]
     pub fn test(config: &NotifyConfig) -> Self {
         let ending = format!(
-            "Messages about things that need you will come here. The whole list is at {}",
+            "Messages about items that need attention will come here. The whole list is at {}",
             link(config)
         );
         Self {
@@ -113,7 +113,7 @@ impl<'a> Message<'a> {
         }
     }
 
-    /// The lines between the subject and the ending. A long message has the reasons and the cures.
+    /// The lines between the subject and the ending. A long message has the reasons and the fixes.
     pub(crate) fn lines(&self, is_long: bool) -> Vec<String> {
         let mut lines = self.text.clone();
         for Section { title, items } in &self.sections {

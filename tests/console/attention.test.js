@@ -89,7 +89,7 @@ test("the buttons cure in place, and a covered oversell stays in sight", async (
   await cure("Files that are held", "Apply the file", "is applied: 1 row");
   assert.equal((await stock("POT")).on_hand, 403);
   await cure("Stock that no shop sells", "Keep this location", "depot is now one of your locations");
-  await section("Could not be booked").getByRole("button", { name: "Try again" }).click();
+  await section("Could not be recorded").getByRole("button", { name: "Try again" }).click();
   await page.getByText("These messages still cannot be read").waitFor();
   const [letter] = (await node.api("GET", "/v1/topics/deliveries/dead")).items;
   await node.api("DELETE", `/v1/topics/deliveries/dead/${letter.id}`);

@@ -75,7 +75,7 @@ test("a burst is one message, in which foreign text stays text", async () => {
   await order(nodes[1], "1001\r\nBcc: eve@other.example", { "MUG-1": 1, "MUG-2": 1, "MUG-3": 1, [FOREIGN]: 1 });
   await told("MUG-1 is short", 1, ["mail", "slack", "mattermost", "teams"]);
   const [mail] = about("mail", "MUG-1 is short");
-  assert.match(mail, /^Subject: stockraft needs you: Oversold \(4\)/m);
+  assert.match(mail, /^Subject: stockraft needs attention: Oversold \(4\)/m);
   assert.match(mail, /https:\/\/stock.example\/console\/attention/);
   assert.doesNotMatch(mail, /^Bcc/m);
 });
@@ -86,8 +86,8 @@ test("a chat that fails is shown and tried again, and the others get nothing twi
     assert.equal(found.length, 1);
     return found;
   });
-  assert.equal(failure.reason, "its webhook answers 500 Internal Server Error");
-  await assert.rejects(nodes[1].run("attention", "test"), { code: 1, stdout: /discord.*answers 500/ });
+  assert.equal(failure.reason, "its webhook responds with 500 Internal Server Error");
+  await assert.rejects(nodes[1].run("attention", "test"), { code: 1, stdout: /discord.*responds with 500/ });
   assert.equal(about("mail", "Subject: stockraft: a test message").length, 1);
   broken.delete("discord");
   await told("MUG-1 is short");
@@ -135,7 +135,7 @@ test("a new leader repeats nothing and loses nothing", async () => {
   await nodes.splice(leader - 1, 1)[0].kill();
   // A leader that dies between sending and committing causes a second message.
   await eventually(() => assert.ok(Object.keys(got).every((name) => about(name, "POT-2 is short").length > 0)));
-  await told(`(node ${leader}) does not answer`);
+  await told(`(node ${leader}) does not respond`);
   for (const text of ["MUG-1 is short", "POT-1 is short", "market is not updated"]) await told(text);
 });
 

@@ -8,7 +8,7 @@ use state::notices::attention::ItemKey;
 use base::clock::rfc3339;
 use model::Named as _;
 use model::attention::{AttentionGroup, AttentionItem, AttentionKind};
-use model::conditions::{Code, Condition, Subject};
+use model::conditions::{Code, Condition, Subject, short_id};
 
 /// Characters of a foreign name, and of a reason or a parameter, that an item repeats.
 const NAME_LEN_MAX: usize = 80;
@@ -20,12 +20,12 @@ pub(super) const EXAMPLES_MAX: usize = 3;
 #[rustfmt::skip]
 pub(super) fn group(kind: AttentionKind) -> AttentionGroup {
     let (title, command) = match kind {
-        AttentionKind::NoMajority => ("Nothing can be booked", "cluster status"),
+        AttentionKind::NoMajority => ("Nothing can be recorded", "cluster status"),
         AttentionKind::Oversold => ("Oversold", "stock shortfalls"),
         AttentionKind::ShopDown => ("Shops that cannot be reached", "channel status CHANNEL"),
         AttentionKind::Credentials => ("Shops that refuse the credentials", "channel connect CHANNEL"),
         AttentionKind::NotUpdated => ("Shops that are not updated", "channel resume CHANNEL"),
-        AttentionKind::NotBooked => ("Could not be booked", "queue dlq|redrive deliveries"),
+        AttentionKind::NotBooked => ("Could not be recorded", "queue dlq|redrive deliveries"),
         AttentionKind::Refused => ("Quantities that a shop refuses", "channel push CHANNEL SKU"),
         AttentionKind::WrongQuantity => ("Wrong quantities in shops", "stock explain CHANNEL SKU"),
         AttentionKind::Uncontrolled => ("Listings that sell unsynced", "channel listings CHANNEL --unlinked"),
@@ -34,9 +34,9 @@ pub(super) fn group(kind: AttentionKind) -> AttentionGroup {
         AttentionKind::Difference => ("Differences to decide", "drift accept|reject ID"),
         AttentionKind::FeedHeld => ("Files that are held", "feed accept|reject FEED"),
         AttentionKind::FeedFailing => ("Feeds that fail", "feed list"),
-        AttentionKind::UnfinishedChange => ("Changes that broke off", "change undo ID"),
+        AttentionKind::UnfinishedChange => ("Interrupted changes", "change undo ID"),
         AttentionKind::OpenOrder => ("Orders that stay open", "order close CHANNEL ORDER"),
-        AttentionKind::ErpDelivery => ("Deliveries that wait in the ERP", "order list --waiting"),
+        AttentionKind::ErpDelivery => ("Delivery orders that wait in the ERP", "order list --waiting"),
         AttentionKind::Unlinked => ("Listings without a link", "channel listings CHANNEL --unlinked"),
         AttentionKind::Uncounted => ("Stock that was never counted", "stock import FILE"),
         AttentionKind::Backorders => ("Listings that keep selling at 0", "channel backorders CHANNEL"),
@@ -138,7 +138,7 @@ pub(crate) fn product(data: &Data, sku: &str) -> String {
 /// A listing for a sentence, by the channel's name and SKU. The id stands in only if it has neither.
 pub(crate) fn listing(entry: &CatalogueEntry) -> String {
     let name = entry.item.description.name.as_deref().filter(|name| !name.is_empty());
-    with_name(name, entry.text().or(name).unwrap_or(&entry.item.spec.id))
+    with_name(name, entry.text().or(name).unwrap_or_else(|| short_id(&entry.item.spec.id)))
 }
 
 /// The first names of a list.
@@ -183,6 +183,46 @@ mod tests {
                 fill(template, &value, str::to_owned).unwrap();
             }
         }
+    }
+
+    // A merchant has no command line. Only a condition about servers may name a command.
+    #[test]
+    fn a_condition_for_merchants_names_no_command_or_flag() {
+        for code in Code::ALL {
+            let spec = code.spec();
+            let is_about_servers = spec.parameters.contains(&"server")
+                || matches!(spec.kind, AttentionKind::NoMajority | AttentionKind::Setup);
+            let sentences = format!("{} {}", spec.text, spec.cure);
+            let has_command = sentences.contains("--") || sentences.contains("`stockraft");
+            assert!(is_about_servers || !has_command, "{}: {sentences}", code.name());
+        }
+    }
+
+    // Readers search the manual for the words of a condition, so both must use the standard terms.
+    #[test]
+    fn no_condition_has_a_retired_word() {
+        const RETIRED: &str = "book,books,booked,booking,not answer,answers,told,sold twice,kept back,\
+            pack,packs,kit,kits,its place,the place,fault,cure,mend,authority,made anew,call limit,\
+            low at,needs you,deliveries,credential ends";
+        for code in Code::ALL {
+            let spec = code.spec();
+            let [text, fix] = [spec.text, spec.cure]
+                .map(|template| fill(template, &|_| Some("2".to_owned()), str::to_owned).unwrap());
+            let all = format!(" {} {text} {fix} ", group(spec.kind).title).to_lowercase();
+            let words = all.replace(|c: char| !c.is_alphanumeric(), " ");
+            for retired in RETIRED.split(',') {
+                assert!(!words.contains(&format!(" {retired} ")), "{}: {retired}", code.name());
+            }
+        }
+    }
+
+    // A merchant finds a listing by its number, and a program needs the whole id.
+    #[test]
+    fn only_the_sentence_shortens_an_id() {
+        let id = "gid://shopify/ProductVariant/42";
+        let item = item(Condition::listing_unlinked("shop", "Mug", id));
+        assert_eq!(item.text, "shop sells Mug in a listing that gets no quantity: 42.");
+        assert_eq!(item.parameters["listing"], id);
     }
 
     // A SKU comes from a shop. It must neither fill a placeholder nor run in the shell that its command is pasted into.

@@ -7,7 +7,7 @@ use state::{Data, Id, Millis, State};
 
 use super::findings::Findings;
 use super::items::{self, EXAMPLES_MAX, examples, named};
-use model::conditions::Condition;
+use model::conditions::{Condition, short_id};
 
 /// Some dead letters of one channel.
 #[derive(Default)]
@@ -72,7 +72,7 @@ pub(super) fn list(found: &mut Findings, state: &State, all: &BTreeMap<Id, Chann
         let sale = |(id, number): &(Id, Option<String>)| {
             let product = state
                 .entry_named(channel, id)
-                .map_or_else(|| named(id), |entry| items::listing(&entry));
+                .map_or_else(|| named(short_id(id)), |entry| items::listing(&entry));
             number
                 .iter()
                 .fold(product, |product, number| format!("{product} in order {}", named(number)))

@@ -182,7 +182,7 @@ pub(super) fn intermittent_of_node(admin: &AdminApi) -> Vec<Condition> {
         (
             backlog > BACKLOG_MAX,
             "webhooks-wait-to",
-            format!("webhooks wait to be booked: {backlog}"),
+            format!("webhooks wait to be recorded: {backlog}"),
         ),
         (behind > LAG_MAX, "log-entries-wait", format!("log entries wait to be applied: {behind}")),
     ];

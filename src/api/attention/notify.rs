@@ -82,7 +82,7 @@ impl<'a> Target<'a> {
             }
         };
         let sent = tokio::time::timeout(SEND_TIMEOUT, Box::pin(delivery)).await;
-        let sent = sent.unwrap_or_else(|_| Err(format!("no answer within {SEND_TIMEOUT:?}")));
+        let sent = sent.unwrap_or_else(|_| Err(format!("no response within {SEND_TIMEOUT:?}")));
         sent.inspect_err(|why| {
             tracing::warn!(recipient = self.name(), why, "a message was not sent");
         })

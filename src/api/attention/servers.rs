@@ -23,7 +23,7 @@ pub(super) fn server(id: u64, region: &str) -> String {
     format!("The server {} (node {id})", named(region))
 }
 
-/// Lists the reason why this node can book nothing.
+/// Lists the reason why this node can record nothing.
 pub(super) fn alarm(found: &mut Findings, status: &NodeStatus, data: &Data) {
     let (reached, voters) = status.voters_reached();
     let condition = if status.removed {

@@ -18,7 +18,7 @@ const MARKETPLACES: &str = "api.marketplaces";
 /// which the seller ships it.
 const LARGEST: [&str; 3] = ["www.amazon.com", "www.amazon.de", "www.amazon.co.jp"];
 const WRONG_CLIENT: &str = "Copy the client identifier and the client secret from the application's LWA credentials. \
-    A secret ends after 180 days";
+    A secret expires after 180 days";
 /// Amazon denies each call alike. Only the details of its reason tell an expired secret from a missing role.
 const EXPIRED: &str = "If the secret has expired, choose Rotate secret in the application's LWA credentials, and \
     enter the new one";
@@ -36,8 +36,8 @@ pub(crate) const GUIDE: KindGuide = KindGuide {
         "Choose Authorize on the application, and copy the refresh token.",
         "Copy the merchant token from Settings, Account Info.",
         "The client secret expires after 180 days, and you are warned 14 days before. If it is not new, give the rotation \
-         deadline of its LWA credentials as the further setting credential_ends=DAY.",
-        "To hear of sales at once, create a standard SQS queue, and an AWS user with sqs:ReceiveMessage, \
+         deadline of its LWA credentials as its expiry date.",
+        "To be notified of sales at once, create a standard SQS queue, and an AWS user with sqs:ReceiveMessage, \
          sqs:DeleteMessage and sqs:ChangeMessageVisibility on it.",
         POLICY,
     ],

@@ -99,7 +99,7 @@ pub(crate) async fn consented(
     let granted =
         exchange(settings, &usual, call, &format!("{WRONG_CODE}. {WRONG_KEYSET}")).await?;
     let token =
-        granted.refresh_token.ok_or("the answer has no refresh token. Check api.base_url")?;
+        granted.refresh_token.ok_or("the response has no refresh token. Check api.base_url")?;
     let mut given = ChannelSettings::from_iter([("api.refresh_token", token)]);
     if let Some(seconds) = granted.refresh_token_expires_in {
         let ends = rfc3339(now_ms().saturating_add(u64::from(seconds) * 1_000));

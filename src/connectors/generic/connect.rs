@@ -55,7 +55,7 @@ pub(crate) async fn examine(asked: Examined<'_>) -> Examination {
         exam.failed("asking the adapter for quantities.get", &error, SAME_SECRET);
         return exam;
     }
-    exam.good("the adapter answers, and accepts the signature");
+    exam.good("the adapter responds, and accepts the signature");
     if let Err(error) = try_optional(&mut exam, &shop).await {
         exam.failed("asking the adapter for its changes and its catalogue", &error, SAME_SECRET);
     }

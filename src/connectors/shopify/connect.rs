@@ -174,7 +174,7 @@ pub(crate) async fn examine(asked: Examined<'_>) -> Examination {
             }
         };
     let domain = quoted(&shop.myshopify_domain);
-    exam.good(format!("the store {:?} answers, as {domain}", quoted(&shop.name)));
+    exam.good(format!("the store {:?} responds, as {domain}", quoted(&shop.name)));
     // Webhooks name the store by its first domain, also after it got another.
     if !store.is_on_loopback && base_url != format!("https://{domain}") && channel.sites.is_empty()
     {

@@ -1,4 +1,4 @@
-//! The page `attention`: everything that waits for a person, with its cure.
+//! The page `attention`: everything that waits for a person, with its fix.
 
 use askama::Template;
 use serde::Deserialize;
@@ -57,7 +57,7 @@ struct Summary {
     list: AttentionList,
 }
 
-/// A button of an item: an action, or a link to the page that has the cure.
+/// A button of an item: an action, or a link to the page that has the fix.
 pub(super) struct Button {
     pub(super) label: String,
     pub(super) address: String,
@@ -100,8 +100,8 @@ pub(super) fn shop_link(item: &AttentionItem) -> Option<Button> {
     buttons(item).into_iter().find(|button| !is_on_page && !button.is_action)
 }
 
-/// Returns true for an action that only the command line has.
-pub(super) fn needs_command(item: &AttentionItem) -> bool {
+/// Returns true for an action that only the command line has. The page `system/commands` shows its command.
+fn needs_command(item: &AttentionItem) -> bool {
     matches!(
         item.action.known(),
         Some(
@@ -179,14 +179,23 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
             vec![link("Open the topic", "system/topic", &[("topic", item.parameters.get("topic").map_or("", String::as_str))])]
         }
         Action::RotateKeys | Action::ShowRotation => vec![link("Open Keys and members", "system/members", &[])],
-        Action::OpenSystem | Action::ActivateCopy | Action::ConfirmClock => vec![link("Open System", "system", &[])],
-        Action::None | Action::UseAdapter | Action::StopPushes | Action::SetPlace => Vec::new(),
+        Action::OpenSystem => vec![link("Open System", "system", &[])],
+        Action::ActivateCopy | Action::ConfirmClock => vec![link("Open System", "system/commands", &[])],
+        Action::UseAdapter | Action::StopPushes | Action::SetPlace => vec![link("Technical details", "system/commands", &[])],
+        Action::None => Vec::new(),
     }
 }
 
 async fn fetch(visit: &Visit, limit: usize, recent: bool) -> Result<AttentionList, Refusal> {
     let query = AttentionQuery { limit: Some(limit), recent, channel: None };
     visit.fetch(ApiCall::get(&["v1", "attention"]).query(&query)).await
+}
+
+/// The items that only a command can fix.
+pub(super) async fn for_operator(visit: &Visit) -> Result<Vec<AttentionItem>, Refusal> {
+    let list = fetch(visit, KIND_ITEMS_MAX, false).await?;
+    let items = list.groups.into_iter().flat_map(|group| group.items);
+    Ok(items.chain(list.notes).chain(list.hidden).filter(needs_command).collect())
 }
 
 /// The locations that items name, for other pages.
@@ -325,11 +334,11 @@ async fn retry(visit: &Visit) -> Outcome {
     let Concerned { messages } = visit.fetch(call.body(&which)).await?;
     if messages == 0 {
         return Err(Refusal::new(
-            "These messages still cannot be read. Look at them, and book their sales by hand.",
+            "These messages still cannot be read. Look at them, and record their sales by hand.",
         ));
     }
     let messages = counted(messages, "message");
-    Ok(Done::new(format!("Tried {messages} again. Those that still cannot be booked stay here."))
+    Ok(Done::new(format!("Tried {messages} again. Those that still cannot be recorded stay here."))
         .into())
 }
 
@@ -345,7 +354,7 @@ async fn keep_location(visit: &Visit) -> Outcome {
     let name = isolated(&location);
     if known.locations.first().is_none_or(|first| *first == location) {
         return Err(Refusal::new(format!(
-            "Goods are booked at the first location if you name none, so a shop should sell from it. Let one sell \
+            "Stock is recorded at the first location if you name none, so a shop should sell from it. Let one sell \
              from {name}, or put another location first."
         )));
     }

@@ -67,24 +67,23 @@ fn with_arguments(code: Code, arguments: &[&dyn Display]) -> Condition {
 codes! {
     // The cluster
     NodeRemoved = node_removed(): NoMajority, Critical, OpenSystem,
-        "This server was removed from its cluster. Its numbers may be old, and it can book nothing.",
+        "This server was removed from its cluster. Its numbers may be old, and it can record nothing.",
         "Use another server. Empty the disk of this one, and let it join as a new node.";
     NoCluster = no_cluster(): NoMajority, Critical, OpenSystem,
-        "This server is in no cluster yet. Its numbers may be old, and it can book nothing.",
+        "This server is in no cluster yet. Its numbers may be old, and it can record nothing.",
         "Run `stockraft cluster init`, or add it to a cluster and check that the members reach its peer port.";
     NoMajority = no_majority(reached, voters): NoMajority, Critical, OpenSystem,
-        "This server reaches only {reached} of {voters} servers, counting itself. Its numbers may be old, and it can book \
-         nothing.",
+        "This server reaches only {reached} of {voters} servers, counting itself. Its numbers may be old, and it can record nothing.",
         "Start the other servers, or fix the network between them. If their disks are lost, see `stockraft cluster recover \
          --help`.";
     NoLeader = no_leader(): NoMajority, Critical, OpenSystem,
-        "This server does not reach the server that leads. Its numbers may be old, and it can book nothing.",
+        "This server does not reach the leader. Its numbers may be old, and it can record nothing.",
         "The servers elect a new one within seconds. If this lasts, check the network between them.";
     MemberDown = member_down(server, needed): Server, Error, OpenSystem,
-        "{server} does not answer.< If one more fails, nothing can be booked: the cluster needs {needed:server}.>",
+        "{server} does not respond.< If one more fails, nothing can be recorded: the cluster needs {needed:server}.>",
         "Start it again, or remove it from the cluster. If it has a new address, run `stockraft cluster update`.";
     MemberCertificate = member_certificate(server, needed): Server, Error, OpenSystem,
-        "{server} does not answer.< If one more fails, nothing can be booked: the cluster needs {needed:server}.>",
+        "{server} does not respond.< If one more fails, nothing can be recorded: the cluster needs {needed:server}.>",
         "Run `stockraft check` on both servers, and replace the certificate that it names.";
     MemberBehind = member_behind(server): Server, Error, OpenSystem,
         "{server} is far behind the others.",
@@ -119,7 +118,7 @@ codes! {
         "The runbook \"A table is full\" says what fills it.";
     MessageNotSent = message_not_sent(recipient): Notification, Warning, TestMessage,
         "A message to {recipient} could not be sent.",
-        "Check the section [notify] of the config file. Then send a test message.";
+        "Check the mail or the chat under Settings. Then send a test message.";
     WorkersStuck = workers_stuck(topic, group): Topic, Warning, OpenTopic,
         "The workers {group} leave a message of {topic} unfinished.",
         "Start them again.";
@@ -206,7 +205,7 @@ codes! {
         "{channel} sold or moved products that have no SKU, so their units are still on sale: {sales}.",
         "Link the listings. The waiting sales are then recorded automatically.";
     DeadLetters = dead_letters(channel, messages): NotBooked, Critical, Redrive,
-        "{messages:message} of {channel} could not be booked, so sales may be missing from the stock.",
+        "{messages:message} of {channel} could not be recorded, so sales may be missing from the stock.",
         "Remove the cause. Then try again.";
     Drift = drift(channel, product, units, difference, sells_from, overwritten): Difference, Warning, DecideDrift,
         "{channel} showed {difference} of {product}< at {sells_from}> than its orders explain. Somebody may have edited it there.",
@@ -221,8 +220,8 @@ codes! {
         "{channel} has {difference} of {product} at {location} than the stock here.",
         "Say which side is right. Until then, both keep their numbers.";
     FeedHeld = feed_held(feed, received): FeedHeld, Warning, DecideFeed,
-        "The feed {feed} sent a file that would change much.",
-        "Book the file if it is right. If not, drop it.";
+        "The feed {feed} sent a file that would change many quantities.",
+        "Apply the file if it is right. If not, drop it.";
     FeedFailing = feed_failing(feed): FeedFailing, Warning, OpenFeed,
         "The feed {feed} fails, so its quantities are old.",
         "Check its address, or ask its sender for a correct file.";
@@ -233,8 +232,8 @@ codes! {
         "The feed {feed} sent rows that were left out.",
         "Ask its sender to correct them, or create the SKUs.";
     ChangeUnfinished = change_unfinished(name, done, rows): UnfinishedChange, Warning, OpenChange,
-        "{name} broke off after {done} of {rows:row}.",
-        "Send the file again to finish it, or undo the part that was booked.";
+        "{name} was interrupted after {done} of {rows:row}.",
+        "Send the file again to finish it, or undo the part that was applied.";
     OrderOpen = order_open(order, days, open, products): OpenOrder, Warning, CloseOrder,
         "Order {order} has been open for more than {days:day}, and keeps {open:unit} off sale<: {products}>.",
         "Finish it in the shop, or say here how it ended.";
@@ -251,8 +250,8 @@ codes! {
         "{product} may have a wrong quantity at {location}: a late or conflicting event could not be recorded exactly.",
         "Count it.";
     DeliveryWaits = delivery_waits(delivery, order, products): ErpDelivery, Warning, OpenOrder,
-        "The delivery< {delivery}> for order {order} waits<: {products}>.",
-        "Finish the delivery in the ERP.";
+        "The delivery order< {delivery}> for order {order} waits<: {products}>.",
+        "Finish the delivery order in the ERP.";
     ShippedInErp = shipped_in_erp(order, erp, units, products): ErpDelivery, Warning, OpenOrder,
         "Order {order} is still open in its shop, and {erp} has shipped {units:unit}<: {products}>.",
         "Fulfil the order in the shop. Its units are not deducted again.";
@@ -264,7 +263,7 @@ codes! {
         "Cancel the order in the shop, or ship it. Until then, its units stay off sale.";
     LocationUnsold = location_unsold(location, available, products): UnsoldLocation, Warning, KeepLocation,
         "No shop sells from the location {location}, which has {available:unit} of {products}.",
-        "If its name is misspelt, book the units at the right location. Otherwise set its kind, or let a shop sell from it.";
+        "If its name is misspelt, transfer the units to the right location. Otherwise set its kind, or let a shop sell from it.";
     OpeningDoubled = opening_doubled(channel, products, location, managed): Mismatch, Warning, OpenSku,
         "{products} may be offered twice: the opening count from {channel} put all its units at {location}, and shops now \
          sell from {managed} too.",
@@ -276,39 +275,39 @@ codes! {
     // Calls to a channel
     PollsFailing = polls_failing(channel, advice): ShopDown, Critical, OpenChannel,
         "{channel} cannot be reached for its orders: its API cannot be asked what changed.",
-        "<{advice}. >Until it answers, sales may be missing from the stock.";
+        "<{advice}. >Until it responds, sales may be missing from the stock.";
     PollsLimited = polls_limited(channel): ShopDown, Critical, OpenChannel,
         "{channel} refuses polls because of its rate limit, so sales may be missing from the stock.",
-        "Other apps may use up the account's calls. Ask less often: set poll.every, or a shorter poll.reach before the first \
-         poll.";
+        "Other apps may use up the account's calls. Poll less often: in the connection's further settings, raise \
+         poll.every, or shorten poll.reach before the first poll.";
     PushesFailing = pushes_failing(channel, products): ShopDown, Critical, OpenChannel,
         "{channel} cannot be reached, and may sell units that are gone: quantities cannot be set or read.< Out of date: \
          {products}.>",
         "Check that the shop is up. It is tried again automatically.";
     PushesLimited = pushes_limited(channel, products): ShopDown, Critical, OpenChannel,
-        "{channel} refuses calls because of its limit, and may sell units that are gone.< Out of date: {products}.>",
-        "Lower its rate, or stop other apps that use its calls.";
+        "{channel} refuses calls because of its rate limit, and may sell units that are gone.< Out of date: {products}.>",
+        "Lower its rate limit here, or stop other apps that use its calls.";
     SomePushesFailing = some_pushes_failing(channel, products): ShopDown, Critical, OpenChannel,
         "At {channel}, calls for some listings fail.< Out of date: {products}.>",
         "Check these listings in the shop. They are tried again automatically.";
     QueueFailing = queue_failing(channel): ShopDown, Critical, OpenChannel,
         "{channel} sends notifications, and its queue cannot be read.",
-        "Check the keys of `sqs`.";
+        "Check the URL of the SQS queue and the AWS access key in its connection.";
     PushesStalled = pushes_stalled(channel, listings, products): ShopDown, Critical, OpenChannel,
         "{channel} takes no quantities, and keeps selling. It is out of date in {listings:listing}: {products}.",
         "Check that the shop is up. It is tried again automatically.";
     CallsUsedUp = calls_used_up(channel, listings, products): ShopDown, Critical, OpenChannel,
         "{channel} has used up its calls of today, and keeps selling. It is out of date in {listings:listing}: {products}.",
-        "Raise its calls a day if the shop allows more, or wait for the next day.";
+        "Raise its daily rate limit if the shop allows more, or wait for the next day.";
     NoOwner = no_owner(channel, listings, products): ShopDown, Critical, OpenSystem,
         "{channel} is updated by no server, and keeps selling. It is out of date in {listings:listing}: {products}.",
         "Start the server that updates it, or give another one its settings.";
     PushesBehind = pushes_behind(channel, listings, products): ShopWarning, Warning, OpenChannel,
         "{channel} does not keep up, and is out of date in {listings:listing}: {products}.",
-        "If the shop allows more calls, raise its rate.";
+        "If the shop allows more calls, raise its rate limit here.";
     PushesLate = pushes_late(channel): ShopWarning, Warning, OpenChannel,
         "{channel} was updated late after several sales in the last 10 minutes.",
-        "If the shop allows more calls, raise its rate.";
+        "If the shop allows more calls, raise its rate limit here.";
     PollPages = poll_pages(channel): ShopWarning, Warning, OpenChannel,
         "A poll of {channel} does not reach its last page, so sales may be missing from the stock.",
         "Check the paging of its API.";
@@ -318,11 +317,11 @@ codes! {
         "{channel} refuses the credentials. It is not updated, and keeps selling.",
         "Enter new credentials.";
     CredentialsExpire = credentials_expire(channel, day): ShopWarning, Warning, RenewCredentials,
-        "At {channel}, a credential ends on {day}. From then on, nothing is polled or pushed.",
-        "Get a new one, and enter it. For a channel in the config file, put it there with its credential_ends.";
+        "At {channel}, a credential expires on {day}. From then on, no orders are read and no quantities are updated.",
+        "Get a new one, and enter it. For a channel in the config file, put it there with its expiry date.";
     CredentialsExpired = credentials_expired(channel, day): ShopWarning, Warning, RenewCredentials,
-        "At {channel}, a credential ended on {day}. Without it, nothing is polled or pushed.",
-        "Get a new one, and enter it. For a channel in the config file, put it there with its credential_ends.";
+        "At {channel}, a credential expired on {day}. Without it, no orders are read and no quantities are updated.",
+        "Get a new one, and enter it. For a channel in the config file, put it there with its expiry date.";
     ApiVersionRetires = api_version_retires(channel, version, day): ShopWarning, Warning, OpenChannel,
         "{channel} uses version {version} of its service's API, which is retired on {day}. Calls may then fail.",
         "Upgrade stockraft. If the channel has the setting api.version, remove it or set a later one.";
@@ -331,7 +330,7 @@ codes! {
         "Upgrade stockraft. If the channel has the setting api.version, remove it or set a later one.";
     CredentialsLocked = credentials_locked(channel, server): ShopWarning, Error, RenewCredentials,
         "{server} lacks the key of the credentials of {channel}. It receives, polls and pushes nothing for it.",
-        "Run `stockraft cluster import-key FILE`, or enter the credentials again.";
+        "Enter the credentials again, or run `stockraft cluster import-key FILE`.";
     ConnectionOverridden = connection_overridden(channel, server): ShopWarning, Warning, None,
         "{server} also has {channel} in its config file, which overrides the connection.",
         "Remove the channel from that file.";
@@ -349,15 +348,15 @@ codes! {
         "Switch them on again there.";
     WebhooksMoved = webhooks_moved(channel, address): ShopWarning, Info, Connect,
         "{channel} sends its webhooks to {address}, because the server at its own webhook address was lost.",
-        "They return once that server runs steadily. If it is gone for good, change the channel's webhook_url.";
+        "They return once that server runs steadily. If it is gone for good, change the public address in the shop's connection.";
     WebhooksStranded = webhooks_stranded(channel, address): ShopWarning, Warning, Connect,
         "{channel} sends its webhooks to a lost server at {address}, and no other server has a public address. Sales are \
          found late.",
-        "Start that server, set listen.public_urls on another one, or change the channel's webhook_url.";
+        "Start that server, set listen.public_urls on another one, or change the public address in the shop's connection.";
     WebhooksPinned = webhooks_pinned(channel, address): ShopWarning, Warning, Connect,
         "{channel} sends its webhooks to a lost server at {address}, and that address was entered by hand. Sales are found \
          late.",
-        "Start that server, or enter the address of another one, both at the shop and as the channel's webhook_url.";
+        "Start that server, or enter the address of another one, both at the shop and in its connection here.";
     WebhookFailoverOff = webhook_failover_off(channel, address): ShopWarning, Warning, Connect,
         "{channel} sends its webhooks to a lost server at {address}, and its failover is off. Sales are found late.",
         "Start that server, point the address at another one, or remove the channel's failover_after.";
@@ -369,8 +368,8 @@ codes! {
         "Check the shop's log of webhooks, and the DNS name, certificate, firewall and load balancer of their address.";
     WebhooksSilentAfterLoss = webhooks_silent_after_loss(channel): ShopWarning, Warning, OpenChannel,
         "The webhooks of {channel} have stopped arriving, and may go to a server that is down or was replaced.",
-        "Point their address or its load balancer at a running server. For automatic failover, set the channel's \
-         webhook_url to one of a server's listen.public_urls.";
+        "Point their address or its load balancer at a running server. For automatic failover, set the public \
+         address in the shop's connection to one of a server's listen.public_urls.";
     CheckoutsUnchecked = checkouts_unchecked(channel, checkouts): ShopWarning, Warning, OpenChannel,
         "{channel} got no response in time, and let {checkouts:checkout} proceed without a stock check.",
         "Their orders count as usual. If no server was down, check that the shop reaches the servers.";
@@ -406,14 +405,13 @@ codes! {
         "{channel} is being removed, and has {listings:listing} left.", "";
     RemovalStalled = removal_stalled(channel, listings, until): ShopWarning, Warning, OpenChannel,
         "{channel} is being removed, and may still sell {listings:listing}.< At {until} it is removed as it is.>",
-        "Fix the cause that its status names. Or end the listings in the shop, and disconnect it leaving its quantities \
-         (--abandon).";
+        "Fix the cause that its status names. Or end the listings in the shop, and disconnect it leaving its quantities.";
     ClosedWithoutPushes = closed_without_pushes(channel): ShopWarning, Warning, OpenChannel,
         "{channel} should have stopped selling, but gets no quantities.",
         "Stop the sales in the shop.";
     PlaceUnknown = place_unknown(channel, place): ShopWarning, Warning, SetPlace,
-        "{channel} has orders at its place {place}, which is closed or has no location here.",
-        "Give the place a location. Until then, they are booked at the shop's own.";
+        "{channel} has orders at its location {place}, which is closed or has no location here.",
+        "Map this channel location to one of yours. Until then, its orders are recorded at the shop's default location.";
     LocationLeft = location_left(channel, location, orders): ShopWarning, Info, None,
         "{channel} no longer sells from \"{location}\", which still has to ship {orders:open order} of it.", "";
     SecondWriter = second_writer(channel, last_write): SecondWriter, Warning, OpenChannel,
@@ -442,7 +440,7 @@ codes! {
         "They are tried again automatically.";
     ListingsUnlinked = listings_unlinked(channel, listings, products): Unlinked, Warning, LinkListings,
         "{channel} has {listings:listing} without a link to a SKU<: {products}>.",
-        "Until a listing is linked, it is not updated and its sales are not booked. A link in doubt counts here until you confirm it.";
+        "Until a listing is linked, it is not updated and its sales are not recorded. A link in doubt counts here until you confirm it.";
     ListingsUncounted = listings_uncounted(channel, listings): Uncounted, Warning, Count,
         "{channel} has {listings:listing} whose stock was never counted.",
         "Count the stock, or import it. Until then, the shop keeps its own quantity.";
@@ -461,10 +459,10 @@ codes! {
         "<{advice}. >Until it is read, new listings may not be linked.";
     ManagedStockFailing = managed_stock_failing(channel, advice): ShopWarning, Warning, OpenChannel,
         "The stock that {channel} or its fulfilment service keeps for you cannot be read.",
-        "<{advice}. >After an hour without a reading, no other shop offers that stock.";
+        "<{advice}. >After an hour without new quantities, no other shop offers that stock.";
     ProductPollsFailing = product_polls_failing(channel, advice): ShopWarning, Warning, OpenChannel,
         "{channel} cannot be asked which products changed.",
-        "<{advice}. >Until it answers, new listings may be linked late.";
+        "<{advice}. >Until it responds, new listings may be linked late.";
     CataloguePartial = catalogue_partial(channel): ShopWarning, Warning, OpenChannel,
         "A part of the catalogue of {channel} cannot be read, so its new listings are not linked. The rest was read.",
         "It is tried again by itself. If this lasts, check that part in the shop, or leave it out of the channel's settings.";
@@ -474,15 +472,15 @@ codes! {
 
     // An ERP
     ErpPushed = erp_pushed(channel): ShopWarning, Info, None,
-        "Updates change the books of {channel}: shipments and receipts that it does not know become inventory adjustments \
+        "Updates change the inventory records of {channel}: shipments and receipts that it does not know become inventory adjustments \
          there.", "";
     ErpCompared = erp_compared(channel): ShopWarning, Info, None,
         "{channel} is the master of its stock. It is only listened to, and its stock is compared with the stock here.", "";
     ErpDelivers = erp_delivers(channel): ShopWarning, Info, None,
-        "The orders of the other shops become deliveries in {channel}, and its stock is compared with the stock here.", "";
+        "The orders of the other shops become delivery orders in {channel}, and its stock is compared with the stock here.", "";
     ErpRestored = erp_restored(channel): ShopDown, Critical, Resync,
         "{channel} has lost records, as after a restore from a backup. Its sales and stock are no longer read, and it gets no \
-         deliveries.",
+         delivery orders.",
         "Enter its lost receipts and sales again, then resynchronise: its quantities replace the stock here. If it was not \
          restored, check the companies of its user.";
     ErpResyncing = erp_resyncing(channel): ShopWarning, Info, None,
@@ -490,22 +488,22 @@ codes! {
     ErpLocations = erp_locations(channel, locations): ShopWarning, Info, None,
         "Locations of {channel}: {locations}", "";
     DeliveriesWaiting = deliveries_waiting(channel, orders, first): ErpDelivery, Info, ListDeliveries,
-        "In {channel}, the deliveries of {orders:order} wait for a person<, such as {first}>.", "";
+        "In {channel}, the delivery orders of {orders:order} wait for a person<, such as {first}>.", "";
     DeliveriesLate = deliveries_late(channel): ShopWarning, Warning, OpenChannel,
-        "Deliveries in {channel} are late.",
+        "Delivery orders in {channel} are late.",
         "They are tried again automatically.";
     DeliveriesWhilePushed = deliveries_while_pushed(channel): ShopWarning, Warning, StopPushes,
-        "No deliveries are made in {channel} while quantities are pushed, because each shipment would count twice there.",
+        "No delivery orders are created in {channel} while quantities are pushed, because each shipment would count twice there.",
         "Switch its pushes off.";
     DeliveriesInShadow = deliveries_in_shadow(channel): ShopWarning, Warning, GoLive,
-        "No deliveries are made in {channel} while it is only watched (shadow mode).",
+        "No delivery orders are created in {channel} while it is only watched (shadow mode).",
         "Go live.";
     KitsUnreadable = kits_unreadable(channel): ShopWarning, Warning, OpenChannel,
         "The bills of materials of {channel} cannot be read.",
         "Check the permissions of its user.";
     KitsDiffer = kits_differ(channel, kits): ShopWarning, Warning, OpenChannel,
-        "{channel} and the stock here disagree about {kits:kit}, so sales in other shops may take the wrong stock.",
-        "Fix the kits there. Or set their components here, and dismiss this.";
+        "{channel} and the stock here disagree about {kits:bundle}, so sales in other shops may take the wrong stock.",
+        "Fix the bills of materials there. Or set their components here, and dismiss this.";
 
     // Faults that a node of another release reports without a known code
     OtherCallFault = other_call_fault(channel): ShopDown, Critical, OpenChannel,
@@ -554,7 +552,7 @@ codes! {
         "Switch off its backorders in the shop, or say that they are intended.";
     OrderMissing = order_missing(channel, number, product): Mismatch, Critical, Audit,
         "{channel} lists order {number}< of {product}>, which was not recorded here.",
-        "Look for it among the messages that could not be booked, or adjust the stock for it.";
+        "Look for it among the messages that could not be recorded, or adjust the stock for it.";
     OrderDiffers = order_differs(channel, number, product, found, expected): Mismatch, Warning, OpenOrder,
         "{channel} lists order {number} with other units< of {product}> than were recorded here: {found} open there, {expected} here.",
         "Compare the order with the shop. Save it again there, or say here how it ended.";
@@ -566,7 +564,8 @@ codes! {
         "Switch the product to shared stock until this ends, and report it as a bug.";
     CommittedDiffers = committed_differs(product, location, found, expected): Mismatch, Warning, OpenSku,
         "{product} has {found:unit} committed at {location}, and its open orders have {expected}.",
-        "If an order was shipped or cancelled by hand, close it as booked. Otherwise record a sale or a cancellation of the difference.";
+        "If an order was shipped or cancelled by hand, close it without changing any quantity. Otherwise record a sale or a \
+         cancellation of the difference.";
     FreeDiffers = free_differs(product, location, found, expected): Mismatch, Warning, OpenSku,
         "The ERP has {found:unit} of {product} free at {location}, and the known orders leave {expected}. The difference is off sale.",
         "Look at the product's reservations in the ERP. Cancel those of orders that have ended, and retry orders that failed here.";
@@ -595,7 +594,7 @@ codes! {
         "Exclude the shop's API from any cache.";
     AuditLimited = audit_limited(channel): Audit, Warning, OpenChannel,
         "The audit of {channel} is incomplete: today's rate limit leaves it no calls.",
-        "Raise its calls a day if the shop allows more, or wait for the next day.";
+        "Raise its daily rate limit if the shop allows more, or wait for the next day.";
     AuditOverflow = audit_overflow(channel, findings): Audit, Warning, Audit,
         "The audit< of {channel}> is incomplete: it had no room for {findings:further finding}.",
         "Fix the listed findings, and audit again.";

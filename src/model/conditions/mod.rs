@@ -36,6 +36,13 @@ pub struct Condition {
     key: Option<String>,
 }
 
+/// A channel's id as its admin pages show it: the last part of an id that is a URI, and any other id unchanged.
+#[must_use]
+pub fn short_id(id: &str) -> &str {
+    let last = id.split_once("://").and_then(|(_, path)| path.rsplit('/').next());
+    last.filter(|last| !last.is_empty()).unwrap_or(id)
+}
+
 /// The things that a condition is about, by their ids.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Subject {

@@ -46,7 +46,7 @@ async fn three_machines_become_a_cluster_and_the_last_one_goes_on() {
     let all =
         [&eu, &apac].map(|machine| format!("https://localhost:{}", machine.ports[1])).join(",");
     apac.until(&format!("stockraft stock receive MUG 2 --id second --node {all}")).await;
-    apac.shell(&format!("stockraft doctor --node {all}")).ends(1, "(node 1) does not answer");
+    apac.shell(&format!("stockraft doctor --node {all}")).ends(1, "(node 1) does not respond");
 
     drop(second);
     apac.shell("stockraft cluster recover --others-destroyed").ends(0, "removed: node 1, node 2");

@@ -73,7 +73,7 @@ fn step_name(step: &OpenEnum<ConnectStage>) -> &str {
     match step.known() {
         Some(ConnectStage::Catalogue) => "Read its products",
         Some(ConnectStage::Orders) => "Take over its open orders",
-        Some(ConnectStage::Webhooks) => "Hear of its sales",
+        Some(ConnectStage::Webhooks) => "Subscribe to its sales",
         Some(ConnectStage::Quantities) => "Read its quantities",
         Some(ConnectStage::Opening) => "Choose the opening count",
         Some(ConnectStage::Live) => "Go live",

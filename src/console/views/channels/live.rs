@@ -53,7 +53,7 @@ pub(super) async fn live(visit: &Visit) -> Outcome {
         return reply::parts(&LivePart { preview });
     }
     let effect = if shop.definition.pushes {
-        "from now on it is told its quantities"
+        "from now on its quantities are updated"
     } else {
         "it is listened to"
     };

@@ -40,7 +40,7 @@ fn reasons(explained: &Explained, stock: &StockDetails, is_closed: bool) -> Vec<
         let on_hand =
             step("on_hand").map(|units| format!("{} on hand at {location}", grouped(units)));
         return vec![
-            on_hand.unwrap_or_else(|| "this SKU has no stock, so the shop is told nothing".into()),
+            on_hand.unwrap_or_else(|| "this SKU has no stock, so the shop is not updated".into()),
         ];
     };
     let [share, kept_back, offered, unheard, held] =

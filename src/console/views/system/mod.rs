@@ -11,6 +11,7 @@ use crate::reply::{self, Done, Outcome};
 use crate::visit::Visit;
 use base::clock::{now_ms, parse_rfc3339, rfc3339};
 use client::ApiCall;
+use model::attention::AttentionItem;
 use model::channels::{BreakerStatus, ChannelDetails};
 use model::cluster::{BackupStatus, ClusterStatus, NodeHealth, NodeRole};
 use model::joining::NewInvitation;
@@ -20,6 +21,7 @@ use model::queue::TopicDetails;
 pub(super) const ROUTES: &[Route] = routes![
     page "system" => overview,
     page "system/backup" => backup,
+    page "system/commands" => commands,
     page "system/health" => health,
     action "system/invite" => invite,
     page "system/members" => members::show,
@@ -54,6 +56,12 @@ struct SystemPage {
 #[template(path = "system/health.html")]
 struct HealthPage {
     health: NodeHealth,
+}
+
+#[derive(Template)]
+#[template(path = "system/commands.html")]
+struct CommandsPage {
+    items: Vec<AttentionItem>,
 }
 
 /// A state in words, with the class of its colour.
@@ -97,7 +105,7 @@ impl SystemPage {
                 Some(spare) => format!("Voters that may still fail: {spare}."),
             };
             if !member.reachable {
-                add("bad", format!("{node} does not answer this node. {effect}"));
+                add("bad", format!("{node} does not respond to this node. {effect}"));
             } else if let Some(lag) = member.lag.filter(|lag| *lag > LAG_MAX) {
                 add("warn", format!("{node} is {} entries behind.", grouped(lag)));
             }
@@ -111,10 +119,7 @@ impl SystemPage {
         if *backlog > BACKLOG_MAX {
             add(
                 "warn",
-                format!(
-                    "{} deliveries in this node's inbox are not committed yet.",
-                    grouped(backlog)
-                ),
+                format!("{} events in this node's inbox are not committed yet.", grouped(backlog)),
             );
         }
         for fault in
@@ -138,7 +143,7 @@ impl SystemPage {
         let (tone, text) = match owner {
             _ if shop.paused.is_some() => ("bad", "paused"),
             _ if shop.erp.as_ref().is_some_and(|erp| erp.deliveries) && !shop.definition.pushes => {
-                ("", "gets deliveries")
+                ("", "gets delivery orders")
             }
             _ if !shop.definition.pushes => ("", "only listened to"),
             _ if shop.definition.shadow => ("", "in shadow"),
@@ -203,6 +208,11 @@ async fn health(visit: &Visit) -> Outcome {
         "Health",
         &HealthPage { health: visit.fetch(ApiCall::get(&["cluster", "health"])).await? },
     )
+}
+
+async fn commands(visit: &Visit) -> Outcome {
+    let items = super::attention::for_operator(visit).await?;
+    reply::page("Commands to run", &CommandsPage { items })
 }
 
 async fn invite(visit: &Visit) -> Outcome {

@@ -211,7 +211,7 @@ pub(super) async fn retry(visit: &Visit) -> Outcome {
     let letters = counted(messages, "dead letter");
     let text = match (input.topic == DELIVERIES_TOPIC, messages) {
         (true, 0) => {
-            "Nothing could be applied. Mend the cause first, or delete the dead letter.".into()
+            "Nothing could be applied. Fix the cause first, or delete the dead letter.".into()
         }
         (true, _) => format!("Tried {letters} again. Any that failed again stay in the list."),
         (false, _) => format!("Put {letters} back into the queue."),
