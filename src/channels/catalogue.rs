@@ -2,7 +2,8 @@
 //!
 //! Texts for people are cut to their limits, because an odd name must not keep a listing out. Ids and SKUs are never cut.
 
-use state::limits::{BARCODE_LEN_MAX, NAME_LEN_MAX, PICTURE_LEN_MAX};
+use serde_json::Value;
+use state::limits::{BARCODE_LEN_MAX, NAME_LEN_MAX, PICTURE_LEN_MAX, QUANTITY_MAX};
 use state::links::catalogue::{Description, Product};
 
 /// One page of a catalogue.
@@ -95,6 +96,15 @@ pub fn description(
         barcode: barcode.map(|code| whole(code, BARCODE_LEN_MAX)),
         picture: picture.map(Option::unwrap_or_default),
     }
+}
+
+/// Parses a number or a decimal string as a unit cost in ten-thousandths. Returns `None` for a malformed cost, and for 0,
+/// which shops report if nobody has entered a cost.
+#[must_use]
+pub fn unit_cost(value: &Value) -> Option<i64> {
+    let amount: f64 = value.as_f64().or_else(|| value.as_str()?.parse().ok())?;
+    let cost: i64 = format!("{amount:.4}").replace('.', "").parse().ok()?;
+    (cost > 0 && cost / 10_000 <= QUANTITY_MAX).then_some(cost)
 }
 
 fn one_line(name: &str) -> String {

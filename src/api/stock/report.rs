@@ -127,7 +127,7 @@ pub(super) fn valued_levels(
     let levels = on_hand.into_iter().filter(|((_, at), units)| *units > 0 && is_own(at));
     Ok(levels
         .map(|((sku, location), units)| {
-            let cost = data.stock.get(&sku).and_then(|stock| stock.margins.get().cost);
+            let cost = data.stock.get(&sku).and_then(|stock| stock.margins.get().unit_cost());
             ValuedLevel { sku, location, units, cost }
         })
         .collect())

@@ -73,8 +73,16 @@ const PRIVATE: [&str; 20] = [
     "user",
     "zip",
 ];
-/// Whole names of such fields.
-const PRIVATE_NAMES: [&str; 4] = ["arguments", "shipping", "shippinginfo", "shipto"];
+/// Whole names of such fields, and of those with the unit costs of the seller.
+const PRIVATE_NAMES: [&str; 7] = [
+    "arguments",
+    "costofgoodssold",
+    "shipping",
+    "shippinginfo",
+    "shipto",
+    "standardprice",
+    "unitcost",
+];
 /// Lists in which extensions keep any data under any names. They are emptied.
 const FREE_FORM: [&str; 4] = ["customAttributes", "meta_data", "note_attributes", "properties"];
 /// The headers of a response that clients read.

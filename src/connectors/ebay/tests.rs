@@ -41,7 +41,13 @@ async fn shop(
     options.parents = [(11, 10), (12, 10), (21, 20), (22, 20)].into();
     options.ebay.seller_hub = [4, 5].into_iter().chain(100..100 + more).collect();
     let (name, picture) = ("<b>Чашка</b> & 杯".into(), "https://i.example/1.jpg?a&b".into());
-    let marked = Label { sku: "A&<B>".into(), name, barcode: "4006381333931".into(), picture };
+    let marked = Label {
+        sku: "A&<B>".into(),
+        name,
+        barcode: "4006381333931".into(),
+        picture,
+        ..Label::default()
+    };
     let labels = [(2, Label::new("G1")), (3, Label::default()), (22, Label::default())];
     options.labels = labels.into_iter().chain([(21, marked)]).collect();
     change(&mut options);

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use channels::catalogue::{CataloguePage, ChangedProducts, LookedUp};
 use hyper::StatusCode;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::client::fault;
 use super::records::{records, since};
 use super::{Odoo, named};
-use crate::api::ApiError;
-use crate::odoo::parser::catalogue::{FIELDS, products};
+use crate::api::{ApiError, ChangesPage};
+use crate::odoo::parser::catalogue::{COST, FIELDS, products};
 
 const MODEL: &str = "product.product";
 /// Products on one page.
@@ -19,8 +19,7 @@ const PAGE: usize = 500;
 impl Odoo {
     /// One page of the products that are not archived.
     pub(crate) async fn catalogue(&self, page: Option<&str>) -> Result<CataloguePage, ApiError> {
-        let (domain, fields) = ([json!(["active", "=", true])], self.product_fields().await?);
-        let listed = self.page(MODEL, &domain, &fields, page, PAGE).await?;
+        let listed = self.product_page(&[json!(["active", "=", true])], page).await?;
         Ok(CataloguePage { next: listed.next, ..self.with_pictures(&listed.body).await? })
     }
 
@@ -36,7 +35,7 @@ impl Odoo {
             json!(["write_date", ">=", since(since_ms)]),
             json!(["product_tmpl_id.write_date", ">=", since(since_ms)]),
         ];
-        let listed = self.page(MODEL, &domain, &self.product_fields().await?, page, PAGE).await?;
+        let listed = self.product_page(&domain, page).await?;
         if records(&listed.body)?.is_empty() {
             return Ok(ChangedProducts::default());
         }
@@ -46,7 +45,7 @@ impl Odoo {
     /// One product by its id.
     pub(crate) async fn listing(&self, id: &str) -> Result<LookedUp, ApiError> {
         let Ok(id) = id.parse::<u32>().map(u64::from) else { return Ok(LookedUp::Unknown) };
-        let body = self.by_id(MODEL, &[id].into(), &self.product_fields().await?).await?;
+        let body = self.product_page(&[json!(["id", "in", [id]])], None).await?.body;
         if records(&body)?.is_empty() {
             return self.absent(id).await;
         }
@@ -66,8 +65,22 @@ impl Odoo {
         Ok(if is_deleted { LookedUp::Deleted } else { LookedUp::Unknown })
     }
 
-    async fn product_fields(&self) -> Result<Vec<&'static str>, ApiError> {
-        Ok(FIELDS.into_iter().chain([self.session().await?.version.storable()]).collect())
+    /// One page of the products in a domain. Odoo refuses the whole call if the user may not read costs, so it is then
+    /// repeated without them.
+    async fn product_page(
+        &self,
+        domain: &[Value],
+        page: Option<&str>,
+    ) -> Result<ChangesPage, ApiError> {
+        let storable = self.session().await?.version.storable();
+        let mut fields: Vec<&str> = FIELDS.into_iter().chain([storable, COST]).collect();
+        match self.page(MODEL, domain, &fields, page, PAGE).await {
+            Err(ApiError::Unauthorised(denial)) if denial.status == Some(StatusCode::FORBIDDEN) => {
+            }
+            listed => return listed,
+        }
+        fields.pop();
+        self.page(MODEL, domain, &fields, page, PAGE).await
     }
 
     /// Parses products. Those with a picture are found by a search, because the field of a picture holds its bytes.

@@ -39,7 +39,7 @@ async fn untidy(kind: ShopKind, odoo_version: u16, items: u64) -> (SimulatedShop
     let item = |n| ShopItem { sku: format!("S{n}"), listing: n, units: 3 };
     options.items = (1..=items).map(item).collect();
     let (sku, barcode) = ("mug/ä 1".into(), "04012345678901".into());
-    options.labels.insert(1, Label { sku, name: NAME.into(), barcode, picture: PICTURE.into() });
+    options.labels.insert(1, Label { sku, barcode, picture: PICTURE.into(), ..Label::new(NAME) });
     options.unmanaged.insert(2);
     (options.odoo_version, options.feed_after) = (odoo_version, Duration::from_millis(50));
     options.amazon.applied_after = Duration::ZERO;

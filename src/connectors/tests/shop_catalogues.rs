@@ -46,6 +46,7 @@ impl UntidyShop {
             name: "Кружка <b>\"XL\"</b>".into(),
             barcode: "2000000000015".into(),
             picture: "https://shop.example/mug.png".into(),
+            cost: "12.5".into(),
         };
         let mut options = ShopOptions {
             items: skus

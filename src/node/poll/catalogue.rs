@@ -104,6 +104,7 @@ pub(super) fn news(state: &State, channel: &str, products: Vec<Product>) -> Vec<
         items.retain_mut(|item| {
             item.is_draft.take_if(|_| !state.uses(Feature::FirstCounts));
             item.sells_at_zero.take_if(|_| !state.uses(Feature::Backorders));
+            item.cost.take_if(|_| !state.uses(Feature::ShopCosts));
             let known =
                 data.catalogues.entries.get(&(channel.into(), item.spec.id.as_str().into()));
             known.map(state::Packed::get).is_none_or(|known| known.merged(&product, item) != known)

@@ -107,6 +107,7 @@ impl ProductPolls {
                     merged.item.quantity = known.item.quantity;
                     merged.item.sells_at_zero.take_if(|_| !state.uses(Feature::Backorders));
                     merged.item.is_draft.take_if(|_| !state.uses(Feature::FirstCounts));
+                    merged.item.cost.take_if(|_| !state.uses(Feature::ShopCosts));
                     merged != known
                 });
                 product.items.extend(is_news.then_some(item));

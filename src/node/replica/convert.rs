@@ -110,6 +110,7 @@ fn stock(former: &former::StockV1, channels: &BTreeMap<String, Channel>, now: Mi
             backorder: former.backorder,
             low_at: former.low_at,
             cost: None,
+            shop_cost: None,
         }),
         overlap: former.overlap,
         ..Stock::default()

@@ -102,6 +102,8 @@ pub enum Feature {
     TestPushes,
     /// The day of a quota begins when its service says.
     QuotaDays,
+    /// A catalogue has the unit costs of its listings.
+    ShopCosts,
 }
 
 impl Feature {
@@ -137,6 +139,7 @@ impl Feature {
             | Self::Locations
             | Self::TestPushes
             | Self::QuotaDays
+            | Self::ShopCosts
             | Self::FirstCounts
             | Self::ProductPolls
             | Self::LateEvents => 3,

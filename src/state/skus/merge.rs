@@ -256,6 +256,7 @@ impl State {
         let margins = source.margins.get();
         stock.margins.change(|own| own.low_at = own.low_at.or(margins.low_at));
         stock.margins.change(|own| own.cost = own.cost.or(margins.cost));
+        stock.margins.change(|own| own.shop_cost = own.shop_cost.or(margins.shop_cost));
         if plan.is_rename {
             stock.margins.change(|own| own.backorder = margins.backorder);
             stock.status = source.status;

@@ -26,6 +26,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::collections::packed::Rare;
 use crate::ledger::{Level, LevelUnits, Levels};
+use crate::links::catalogue::ShopCost;
 use crate::listing::{Listing, ListingKey};
 use crate::skus::{SkuStatus, SkuTexts};
 use crate::{Id, Packed, PackedMap};
@@ -62,9 +63,20 @@ pub struct Margins {
     pub backorder: i64,
     /// A notice is given when the available units of all locations together fall to this or below.
     pub low_at: Option<i64>,
-    /// What one unit costs the seller, in ten-thousandths of their currency.
+    /// What one unit costs the seller, in ten-thousandths of their currency. A person or a file sets it.
     #[serde(with = "formats::since_4")]
     pub cost: Option<i64>,
+    /// The unit cost that a shop reports.
+    #[serde(with = "formats::since_4")]
+    pub shop_cost: Option<ShopCost>,
+}
+
+impl Margins {
+    /// The cost at which a unit is valued, in ten-thousandths. A person's or a file's cost overrides a shop's.
+    #[must_use]
+    pub fn unit_cost(&self) -> Option<i64> {
+        self.cost.or(self.shop_cost.map(|cost| cost.amount))
+    }
 }
 
 impl Stock {

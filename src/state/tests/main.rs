@@ -8,6 +8,7 @@ mod changes;
 mod checkouts;
 mod common;
 mod connected;
+mod costs;
 mod counts;
 mod edits;
 mod exposure;

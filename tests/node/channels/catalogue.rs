@@ -169,3 +169,28 @@ async fn untidy_shops_of_every_kind_are_linked_and_followed() {
     assert_eq!(unlinked(node).await, [""; 0]);
     assert!(run(node, &["stock", "list", "--search", "größe"]).await.unwrap().contains("MUG"));
 }
+
+// A SKU that is created after the reading would have no cost until the next day, and a reading would overwrite an import.
+#[tokio::test]
+async fn stock_is_valued_at_a_shops_cost_unless_one_is_imported() {
+    let mug = |cost: &str| Label { cost: cost.into(), ..Label::new("MUG") };
+    for kind in [ShopKind::Shopify, ShopKind::WooCommerce, ShopKind::Odoo] {
+        let mut options = shop(kind, &["MUG", "CUP"]);
+        options.labels.insert(1, mug("12.5"));
+        let seller = Seller::start(vec![options], |_| {}).await;
+        let node = seller.node();
+        let read = ["channel", "catalogue", kind.as_str(), "--read"];
+        let value = async || node.get("/v1/report/value").await["value"].clone();
+        run(node, &read).await.unwrap();
+        seller.book("receipt", &["MUG", "CUP"], 2).await;
+        until_true("the shop's cost counts", async || value().await == "25.00").await;
+
+        let row = json!({ "sku": "MUG", "cost": "7" });
+        assert_eq!(node.post("/v1/imports/skus", &row).await.status, 200);
+        seller.shops[0].relabel("MUG", &mug("20")).unwrap();
+        run(node, &read).await.unwrap();
+        assert_eq!(value().await, "14.00", "{kind:?}");
+        run(node, &["change", "undo", "last", "--yes"]).await.unwrap();
+        until_true("the shop's new cost counts", async || value().await == "40.00").await;
+    }
+}

@@ -185,6 +185,7 @@ pub fn product(
             tracking: Some(Tracking::Own),
             sells_at_zero: None,
             is_draft: None,
+            cost: None,
         })
     };
     let has_variations = listing.articles.iter().any(|article| article.id != listing.item);

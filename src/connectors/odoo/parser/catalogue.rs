@@ -2,7 +2,7 @@
 //!
 //! Each variant stands alone: the ids of templates are numbers too, and would be taken for those of variants.
 
-use channels::catalogue::{CataloguePage, description};
+use channels::catalogue::{CataloguePage, description, unit_cost};
 use channels::json;
 use channels::listings::{alone, page_of, with_id};
 use serde_json::Value;
@@ -13,6 +13,8 @@ use super::{id, is_storable, text, when};
 /// The fields of a product, beside the one that says whether it is storable. `qty_available` is left out, because Odoo
 /// computes it from all quants and open moves.
 pub const FIELDS: [&str; 5] = ["default_code", "barcode", "display_name", "active", "write_date"];
+/// The field with the unit cost, in the user's default company. Not every user may read it.
+pub const COST: &str = "standard_price";
 
 /// Parses products with [`FIELDS`], and `is_storable` (`type` until Odoo 17). `picture` gives the address of a product's
 /// picture by its id.
@@ -41,6 +43,7 @@ fn product(
         sku: code.map(|_| sku.unwrap_or_default()),
         description: description(name, field("barcode"), picture(id).as_deref()),
         tracking: field("is_storable").or_else(|| field("type")).map(|_| tracking),
+        cost: record.get(COST).and_then(unit_cost),
         ..with_id(id.to_string())
     };
     Ok(Some(Product { version: when(record, "write_date")?.unwrap_or(0), ..alone(item) }))

@@ -5,7 +5,7 @@
 //!
 //! Source: the schema of the GraphQL Admin API, version 2026-04.
 
-use channels::catalogue::{CataloguePage, LookedUp, description};
+use channels::catalogue::{CataloguePage, LookedUp, description, unit_cost};
 use channels::{json, time};
 use serde::Deserialize;
 use serde_json::Value;
@@ -31,7 +31,7 @@ macro_rules! variant {
         concat!(
             variant!(
                 " featuredMedia { preview { image { url } } }",
-                " inventoryLevels(first: 50) { nodes { location { id } } pageInfo { hasNextPage } }"
+                " unitCost { amount } inventoryLevels(first: 50) { nodes { location { id } } pageInfo { hasNextPage } }"
             ),
             " media(first: 1) { nodes { preview { image { url } } } }"
         )
@@ -43,7 +43,7 @@ pub const BULK_QUERY: &str = concat!(
     "{ productVariants { edges { node { ",
     variant!(
         " featuredMedia { preview { image { url } } }",
-        " inventoryLevels { edges { node { id location { id } } } }"
+        " unitCost { amount } inventoryLevels { edges { node { id location { id } } } }"
     ),
     " media { edges { node { id preview { image { url } } } } } } } } }"
 );
@@ -67,7 +67,7 @@ const ITEM_QUERY: &str = concat!(
     " } } } }"
 );
 
-/// One page of the variants of the product `id`, from `after`. Costs 303 points, so it lacks places and pictures.
+/// One page of the variants of the product `id`, from `after`. Costs 303 points, so it lacks places, pictures and unit costs.
 const PRODUCT_QUERY: &str = concat!(
     "query Product($id: ID!, $after: String) { found: product(id: $id) { ",
     "variants(first: 100, after: $after) { nodes { ",
@@ -83,11 +83,11 @@ pub const CHANGED_VARIANTS_QUERY: &str = concat!(
     " } pageInfo { hasNextPage endCursor } } }"
 );
 
-/// The same for inventory items, which have the SKU, the tracking, and a time of their own.
+/// The same for inventory items, which have the SKU, the tracking, the unit cost, and a time of their own.
 pub const CHANGED_ITEMS_QUERY: &str = concat!(
     "query ChangedItems($query: String!, $after: String) { ",
     "found: inventoryItems(first: 25, after: $after, query: $query) { nodes { variants(first: 1) { nodes { ",
-    variant!("", ""),
+    variant!("", " unitCost { amount }"),
     " } } } pageInfo { hasNextPage endCursor } } }"
 );
 
@@ -140,6 +140,8 @@ struct InventoryItem {
     updated_at: Option<String>,
     #[serde(default)]
     inventory_levels: Connection<Value>,
+    #[serde(default)]
+    unit_cost: Value,
 }
 
 #[derive(Default, Deserialize)]
@@ -211,6 +213,7 @@ impl Variant {
             tracking: Some(tracking(is_tracked)),
             sells_at_zero: self.inventory_policy.as_deref().map(sells_at_zero),
             is_draft: None,
+            cost: item.unit_cost.get("amount").and_then(unit_cost),
         };
         match products.last_mut().filter(|last| last.id == id) {
             Some(last) => {

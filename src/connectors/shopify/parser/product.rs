@@ -102,6 +102,7 @@ impl VariantBody {
             tracking: self.inventory_management.as_ref().map(|by| tracking(by.is_some())),
             sells_at_zero: self.inventory_policy.as_deref().map(sells_at_zero),
             is_draft: None,
+            cost: None,
         })
     }
 }

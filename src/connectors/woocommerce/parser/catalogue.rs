@@ -5,7 +5,7 @@
 //!
 //! Source: answers of `WooCommerce` 10.5.
 
-use channels::catalogue::{ProductOutline, description};
+use channels::catalogue::{ProductOutline, description, unit_cost};
 use channels::json::{self, Scalar};
 use channels::time;
 use serde::Deserialize;
@@ -18,7 +18,7 @@ use super::{is_bundle_type, refuse_error};
 
 /// The fields of [`ProductRow`], for `_fields`.
 pub const FIELDS: &str = "id,parent_id,type,status,name,sku,global_unique_id,manage_stock,stock_quantity,\
-    backorders,variations,images,image,date_modified_gmt";
+    backorders,variations,images,image,date_modified_gmt,cost_of_goods_sold";
 
 /// A product or a variation.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
@@ -49,6 +49,9 @@ pub struct ProductRow {
     #[serde(default)]
     image: Value,
     date_modified_gmt: Option<String>,
+    /// Absent unless the store has enabled the feature. A variation's `total_value` includes the cost that it inherits.
+    #[serde(default)]
+    cost_of_goods_sold: Value,
 }
 
 /// The answer to a request for a list.
@@ -210,6 +213,7 @@ impl ProductRow {
             }),
             tracking,
             is_draft: parent.is_none().then(|| self.is_draft()),
+            cost: self.cost_of_goods_sold.get("total_value").and_then(unit_cost),
         })
     }
 

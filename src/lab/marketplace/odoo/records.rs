@@ -353,6 +353,7 @@ pub(super) fn product(item: &ShopItem, product: &ShopProduct) -> OdooRecord {
         ("default_code", or_false(&label.sku)),
         ("display_name", json!(display_name(label))),
         ("barcode", or_false(&label.barcode)),
+        ("standard_price", json!(label.cost.parse::<f64>().unwrap_or(0.0))),
         ("active", json!(true)),
         ("type", json!(if product.is_tracked { "consu" } else { "service" })),
         ("is_storable", json!(product.is_tracked)),

@@ -94,6 +94,7 @@ pub(super) fn variant_document(index: usize, stock: &StoreStock<'_>) -> Option<V
             "id": gid("InventoryItem", listing),
             "tracked": product.is_tracked,
             "updatedAt": at,
+            "unitCost": some(&label.cost).map(|amount| json!({"amount": amount})),
             "inventoryLevels": levels.collect::<Vec<_>>(),
         },
     }))

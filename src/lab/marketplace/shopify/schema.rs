@@ -76,11 +76,12 @@ const SCHEMA: [(&str, &str); 34] = [
     ("FulfillmentOrderLineItem", "id totalQuantity remainingQuantity lineItem:Reference"),
     (
         "InventoryItem",
-        "id sku tracked updatedAt inventoryLevel(locationId):InventoryLevel \
+        "id sku tracked updatedAt unitCost:MoneyV2 inventoryLevel(locationId):InventoryLevel \
          inventoryLevels(first):InventoryLevelConnection variants(first):ProductVariantConnection",
     ),
     ("InventoryLevel", "id location:Reference quantities(names):[InventoryQuantity]"),
     ("InventoryQuantity", "name quantity"),
+    ("MoneyV2", "amount"),
     ("Attribute", "key value"),
     (
         "Order",

@@ -65,7 +65,7 @@ impl<'a> Posts<'a> {
         } else {
             ("images", json!(image.as_slice()))
         };
-        Some(json!({
+        let mut document = json!({
             "id": id,
             "name": label.name,
             "slug": label.name.to_lowercase(),
@@ -81,6 +81,13 @@ impl<'a> Posts<'a> {
             "parent_id": parent.unwrap_or(0),
             key: pictures,
             "meta_data": [],
-        }))
+        });
+        // Source: `CogsAwareRestControllerTrait`. A store without that feature has no such field.
+        if let Ok(cost) = label.cost.parse::<f64>() {
+            let values = json!([{"defined_value": cost, "effective_value": cost}]);
+            let field = json!({"values": values, "total_value": cost});
+            document.as_object_mut()?.insert("cost_of_goods_sold".into(), field);
+        }
+        Some(document)
     }
 }

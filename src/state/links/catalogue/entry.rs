@@ -220,6 +220,7 @@ impl CatalogueEntry {
         take(&mut known.sku, item.sku.as_ref());
         take(&mut known.quantity, item.quantity.as_ref());
         take(&mut known.tracking, item.tracking.as_ref());
+        take(&mut known.cost, item.cost.as_ref());
         // False is not stored, so that it is no news for the entries of earlier releases.
         known.sells_at_zero = item.sells_at_zero.or(known.sells_at_zero).filter(|sells| *sells);
         known.is_draft = item.is_draft.or(known.is_draft).filter(|is_draft| *is_draft);

@@ -230,6 +230,7 @@ impl State {
         if entry.parent().is_none() && first.is_none_or(|first| first == id) {
             self.describe_by_channel(work, channel, &sku, &entry.item.description);
         }
+        self.follow_cost(key, entry, &sku);
         // An ERP keeps the stock of a kit's components.
         let is_erp_kit = self.uses(Feature::ErpOrders)
             && self.data.shows_on_hand(channel)

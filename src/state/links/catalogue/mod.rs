@@ -14,6 +14,7 @@
 //! | `intake` | merges facts into entries |
 //! | `matching` | finds the SKU of a listing |
 //! | `links` | brings names and listings into line with an entry |
+//! | `costs` | gives a SKU the unit cost of one of its listings |
 //! | `doubts` | judges links that a text or a barcode contradicts |
 //! | `duplicates` | tells the quantity of a duplicated product from a count |
 //! | `lines` | lets order lines wait for a listing that must be fetched |
@@ -21,6 +22,7 @@
 //! | `sweep` | looks at all entries of a channel again; keeps the links of a removed channel |
 
 mod backorders;
+mod costs;
 mod doubts;
 mod duplicates;
 mod entry;
@@ -44,6 +46,7 @@ use crate::listing::Listing;
 use crate::machine::{State, Work};
 use crate::{Millis, Packed, Reply, Visitor, limits};
 
+pub use costs::ShopCost;
 pub use entry::{CatalogueEntry, Hindrance, LinkState, Presence};
 pub(crate) use index::CatalogueIndex;
 pub use index::{CatalogueCounts, EntrySet};

@@ -79,6 +79,9 @@ pub struct CatalogueItem {
     /// True if it is not published. Its SKU and quantity may still be those that a duplicate begins with.
     #[serde(with = "formats::since_4")]
     pub is_draft: Option<bool>,
+    /// Its unit cost, in ten-thousandths of the channel's currency. It is above 0.
+    #[serde(with = "formats::since_4")]
+    pub cost: Option<i64>,
 }
 
 /// The texts by which people know an article.

@@ -11,7 +11,7 @@ use state::links::catalogue::{
 use super::words::{option, spec, version};
 
 /// A listing: `11=MUG`, then `,variant=101`, `,barcode=4006381333931`, `,parent=10`, `,own`, `,untracked`, `,fulfilled`,
-/// `,draft`, `,name=Mug`, `,units=5` or `,backorders=yes`.
+/// `,draft`, `,name=Mug`, `,units=5`, `,cost=125000` or `,backorders=yes`.
 fn item(word: &str) -> CatalogueItem {
     let words: Vec<&str> = word.split(',').collect();
     let (id, sku) = words[0].split_once('=').unwrap();
@@ -29,6 +29,7 @@ fn item(word: &str) -> CatalogueItem {
     item.is_draft = Some(words.contains(&"draft"));
     item.description.name = option(&words, "name").map(Into::into);
     item.quantity = option(&words, "units").map(|units| units.parse().unwrap());
+    item.cost = option(&words, "cost").map(|cost| cost.parse().unwrap());
     item
 }
 

@@ -17,6 +17,8 @@ pub struct Label {
     pub barcode: String,
     /// The address of its picture.
     pub picture: String,
+    /// Its unit cost, as a decimal number.
+    pub cost: String,
 }
 
 impl Label {
