@@ -7,7 +7,7 @@ groups:
         expr: up{job="stockraft"} == 0
         for: 1m
         labels: { severity: critical }
-        annotations: { summary: "{{ $labels.instance }} does not answer" }
+        annotations: { summary: "{{ $labels.instance }} does not respond" }
       - alert: StockraftNoMajority
         expr: stockraft_has_majority == 0 unless on (instance) stockraft_member_certificate_refused == 1
         for: 30s
@@ -75,7 +75,7 @@ groups:
           unless on (instance) ALERTS{alertname="StockraftNotReady"}
         for: 1m
         labels: { severity: warning }
-        annotations: { summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} ends soon, or has ended" }
+        annotations: { summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires soon, or has expired" }
       # Both sides of a connection see the refusal, so the label of the node would name the innocent too.
       - alert: StockraftCertificateRefused
         expr: max(stockraft_member_certificate_refused) == 1
@@ -102,7 +102,7 @@ groups:
         # Another node takes over from a dead owner, and finds the outage again.
         keep_firing_for: 2m
         labels: { severity: critical }
-        annotations: { summary: "{{ $labels.channel }} does not answer: it shows old quantities" }
+        annotations: { summary: "{{ $labels.channel }} does not respond: it shows old quantities" }
       - alert: StockraftCredentialsRefused
         expr: max by (channel) (stockraft_channel_unauthorised) == 1
         for: 2m
@@ -113,7 +113,7 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations: { summary: "Somebody has paused {{ $labels.channel }}: it shows old quantities" }
-      # A channel that answers 429 to each call, has used up its calls, or has no owner.
+      # A channel that returns 429 to each call, has used up its calls, or has no owner.
       - alert: StockraftPushesStuck
         expr: >-
           time() - min by (channel) (stockraft_listings_waiting_timestamp_seconds{reason=~"due|no_owner|calls_used_up"}) > 300
@@ -167,11 +167,11 @@ groups:
       - alert: StockraftDeadLetters
         expr: max(stockraft_dead_letters_waiting) > 0
         labels: { severity: warning }
-        annotations: { summary: "{{ $value }} deliveries could not be applied" }
+        annotations: { summary: "{{ $value }} events could not be applied" }
       - alert: StockraftOversold
         expr: max(stockraft_skus_short) > 0
         labels: { severity: warning }
-        annotations: { summary: "{{ $value }} SKUs were sold that are not there" }
+        annotations: { summary: "{{ $value }} SKUs are oversold" }
       - alert: StockraftTableFilling
         expr: >-
           (max by (table) (stockraft_table_entries{table!~"orders|movement_ids|channel_movements"} / stockraft_table_entries_limit) >= 0.9
@@ -204,4 +204,4 @@ groups:
         expr: max by (kind) (stockraft_attention_items{kind=~"feed_failing|feed_held|unfinished_change|erp_delivery|notification|backorders"}) > 0
         for: 15m
         labels: { severity: warning }
-        annotations: { summary: "{{ $value }} things of the kind {{ $labels.kind }} wait for a person" }
+        annotations: { summary: "{{ $value }} items of the kind {{ $labels.kind }} need attention" }
