@@ -5,10 +5,10 @@ use std::sync::atomic::AtomicU64;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
 use state::Millis;
 use state::limits::SECOND_MS;
 
+use super::registry::MetricRegistry;
 use super::{OfChannel, of};
 
 /// The result of a channel's audits.
@@ -27,7 +27,7 @@ pub struct AuditCounts {
     pub is_failing: bool,
 }
 
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+#[derive(Clone, Debug, Default, Hash, PartialEq, Eq, EncodeLabelSet)]
 struct OfResult {
     channel: String,
     result: &'static str,
@@ -60,10 +60,10 @@ impl AuditMetrics {
         }
     }
 
-    pub(super) fn register(&self, to: &mut Registry) {
+    pub(super) fn register(&self, to: &mut MetricRegistry) {
         to.register(
             "audit_listings",
-            "Listings by the result of their audit",
+            "Listings by audit result: verified, not_synced or not_checked",
             self.listings.clone(),
         );
         to.register("audit_timestamp_seconds", "When the last audit ended", self.ended.clone());

@@ -5,7 +5,8 @@ use std::sync::atomic::AtomicU64;
 use parking_lot::{Mutex, MutexGuard};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
+
+use super::registry::MetricRegistry;
 
 /// When the newest backup was made, and how often one failed.
 #[derive(Default)]
@@ -62,10 +63,10 @@ impl Backups {
         self.progress.lock()
     }
 
-    pub(super) fn register(&self, to: &mut Registry) {
+    pub(super) fn register(&self, to: &mut MetricRegistry) {
         let help = "When this node made its newest backup; 0 if there is none";
         to.register("backup_timestamp_seconds", help, self.made_at.clone());
-        let help = "When the backup after the newest one is or was due; 0 without a schedule";
+        let help = "When the next backup is or was due; 0 without a schedule";
         to.register("backup_due_timestamp_seconds", help, self.expected_at.clone());
         to.register("backup_failing", "Whether the last backup failed", self.failing.clone());
         to.register("backup_failures", "Backups that failed", self.failures.clone());

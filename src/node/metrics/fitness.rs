@@ -9,23 +9,23 @@ use parking_lot::Mutex;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
 use state::limits::SECOND_MS;
 
 use super::Scrape;
+use super::registry::MetricRegistry;
 
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+#[derive(Clone, Debug, Default, Hash, PartialEq, Eq, EncodeLabelSet)]
 struct OfCertificate {
     certificate: &'static str,
 }
 
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+#[derive(Clone, Debug, Default, Hash, PartialEq, Eq, EncodeLabelSet)]
 struct OfKind {
     kind: String,
 }
 
 /// The labels of the gauge of conditions.
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+#[derive(Clone, Debug, Default, Hash, PartialEq, Eq, EncodeLabelSet)]
 pub struct ConditionLabels {
     /// The name of the code.
     pub code: String,
@@ -172,13 +172,13 @@ impl Fitness {
         }
     }
 
-    pub(super) fn register(&self, to: &mut Registry) {
+    pub(super) fn register(&self, to: &mut MetricRegistry) {
         self.audits.register(to);
         for (name, help, gauge) in [
-            ("ready", "Whether /readyz answers 200", &self.ready),
+            ("ready", "Whether /readyz returns 200", &self.ready),
             (
                 "config_reload_failed",
-                "Whether the config file was refused at the last reload",
+                "Whether the last config reload was rejected",
                 &self.reload_failed,
             ),
             (
@@ -189,16 +189,16 @@ impl Fitness {
         ] {
             to.register(name, help, gauge.clone());
         }
-        let help = "How long the oldest sync to the disk that has not ended has taken so far";
+        let help = "Age of the oldest unfinished disk sync; from 30 s on, the node is not ready";
         to.register("sync_unfinished_seconds", help, self.sync_unfinished.clone());
         let help = "When a certificate of this node became valid";
         to.register("certificate_start_timestamp_seconds", help, self.certificate_start.clone());
-        let help = "When a certificate of this node ends";
+        let help = "When a certificate expires: peer, admin, public or authority (the CA)";
         to.register("certificate_end_timestamp_seconds", help, self.certificate_end.clone());
         to.register("conditions", "Conditions, by code and severity", self.conditions.clone());
         to.register(
             "attention_items",
-            "Things that wait for a person, by kind",
+            "Items that need attention, by kind",
             self.attention.clone(),
         );
     }

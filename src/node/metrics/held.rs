@@ -5,30 +5,30 @@ use std::sync::atomic::AtomicI64;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
 use state::channel::Channel;
 use state::limits::SECOND_MS;
 use state::machine::tables::LimitUse;
 use state::{Millis, State};
 
+use super::registry::MetricRegistry;
 use super::topics::TopicMetrics;
 use super::{OfChannel, of};
 
 /// A channel and the reason why its listings wait, as labels.
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+#[derive(Clone, Debug, Default, Hash, PartialEq, Eq, EncodeLabelSet)]
 struct OfWait {
     channel: String,
     reason: &'static str,
 }
 
 /// A table as a label.
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+#[derive(Clone, Debug, Default, Hash, PartialEq, Eq, EncodeLabelSet)]
 struct OfTable {
     table: &'static str,
 }
 
 /// A limit as a label.
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+#[derive(Clone, Debug, Default, Hash, PartialEq, Eq, EncodeLabelSet)]
 struct OfLimit {
     limit: &'static str,
 }
@@ -156,38 +156,43 @@ impl LedgerMetrics {
         self.limit_max.get_or_create(&label).set(limit.max);
     }
 
-    pub(super) fn register(&self, to: &mut Registry) {
+    pub(super) fn register(&self, to: &mut MetricRegistry) {
         self.topics.register(to);
-        let help = "Since when listings of a channel wait to show their target, by reason";
+        let help = "When the oldest wait for a listing update began, by reason: due, paused, \
+            calls_used_up, no_owner, refused or units_missing; absent if nothing waits";
         to.register("listings_waiting_timestamp_seconds", help, self.waits.clone());
         for (name, help, gauge) in [
-            ("skus_short", "SKUs of which more was sold than is there", &self.skus_short),
-            ("units_short", "Units that were sold and are not there", &self.units_short),
+            ("skus_short", "Oversold SKUs", &self.skus_short),
+            (
+                "units_short",
+                "Oversold units, without backorders and covered pre-orders",
+                &self.units_short,
+            ),
             ("units_backordered", "Units that were sold on backorder", &self.units_backordered),
             (
                 "units_preordered",
-                "Units that were sold ahead of stock and wait for their goods",
+                "Pre-ordered units that wait for incoming stock",
                 &self.units_preordered,
             ),
             (
                 "dead_letters_waiting",
-                "Deliveries that could not be applied and wait for a person",
+                "Unresolved dead letters, without those of topics",
                 &self.dead_letters,
             ),
-            ("reservations_held", "Reservations that hold something", &self.reservations),
+            ("reservations_held", "Active reservations", &self.reservations),
             (
                 "skus_overlapping",
-                "SKUs of which more may be sold as things stand than is available",
+                "SKUs that the channels together could oversell",
                 &self.skus_overlapping,
             ),
             (
                 "units_overlapping",
-                "Units that may be sold as things stand beyond what is available",
+                "Units that the channels together could oversell",
                 &self.units_overlapping,
             ),
             (
                 "idempotency_keys_evicted",
-                "Idempotency keys forgotten before their 24 hours were over",
+                "Idempotency keys evicted before their 24 hours were over",
                 &self.keys_evicted,
             ),
         ] {
@@ -198,7 +203,7 @@ impl LedgerMetrics {
             ("table_entries_limit", "Entries at which a table is full", &self.table_limit),
             (
                 "table_entries_forgotten",
-                "Entries that a table has forgotten early",
+                "Entries evicted early from a table",
                 &self.table_forgotten,
             ),
         ] {
@@ -220,22 +225,26 @@ impl LedgerMetrics {
         [
             (
                 "channel_unauthorised",
-                "Whether a channel refuses the credentials",
+                "Whether a channel rejects the credentials",
                 &self.unauthorised,
             ),
-            ("channel_paused", "Whether nothing is pushed to a channel", &self.paused),
+            ("channel_paused", "Whether a channel is paused", &self.paused),
             ("listings_due", "Listings that wait to be pushed", &self.due),
-            ("listings_failing", "Listings for which a channel takes no push", &self.failing),
+            ("listings_failing", "Listings whose pushes are rejected", &self.failing),
             ("listings_uncounted", "Listings that wait for a first count", &self.uncounted),
             ("units_missing", "Units gone from a channel without an order", &self.missing),
             ("units_held", "Units that a channel holds and nobody sells", &self.held),
-            ("oversells_prevented", "Checkouts that were refused", &self.prevented),
+            ("oversells_prevented", "Checkouts refused for lack of stock", &self.prevented),
             (
                 "channel_overwritten_timestamp_seconds",
-                "When another program was last seen to write a channel's quantities",
+                "When another program last overwrote a channel's quantities; 0 if never",
                 &self.overwritten,
             ),
-            ("channel_calls_today", "Calls to a channel with a daily bound", &self.spent),
+            (
+                "channel_calls_today",
+                "Calls today to a channel with a daily rate limit",
+                &self.spent,
+            ),
         ]
     }
 }

@@ -7,10 +7,11 @@ use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
+
+use super::registry::MetricRegistry;
 
 /// A member as a label.
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+#[derive(Clone, Debug, Default, Hash, PartialEq, Eq, EncodeLabelSet)]
 struct OfMember {
     node: u64,
 }
@@ -64,21 +65,21 @@ impl MemberMetrics {
         }
     }
 
-    pub(super) fn register(&self, to: &mut Registry) {
+    pub(super) fn register(&self, to: &mut MetricRegistry) {
         let help = "Whether this node leads the cluster";
         to.register("is_leader", help, self.is_leader.clone());
         let help = "Whether this node reaches a majority of the voters";
         to.register("has_majority", help, self.has_majority.clone());
-        to.register("term", "Grows with each election", self.term.clone());
-        let help = "Entries in this node's log";
+        to.register("term", "The current Raft term", self.term.clone());
+        let help = "Entries in this node's Raft log";
         to.register("log_entries", help, self.log_entries.clone());
-        let help = "Leaders that this node has followed, itself among them";
+        let help = "Leader changes that this node has seen";
         to.register("leader_changes", help, self.elections.clone());
         let help = "Whether this node reaches a member";
         to.register("member_reachable", help, self.reachable.clone());
         let help = "Whether a certificate keeps this node from reaching a member";
         to.register("member_certificate_refused", help, self.refused.clone());
-        let help = "Log entries that a member lacks: the leader alone knows";
+        let help = "Log entries that a member is behind; reported only by the leader";
         to.register("member_lag", help, self.lag.clone());
     }
 }

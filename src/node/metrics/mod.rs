@@ -38,6 +38,7 @@ mod held;
 mod members;
 pub mod notes;
 mod process;
+mod registry;
 mod topics;
 mod webhook_delays;
 
@@ -49,36 +50,37 @@ use held::LedgerMetrics;
 use members::MemberMetrics;
 use notes::{ChannelWork, Note, NoteKind};
 use process::ProcessMetrics;
+use registry::MetricRegistry;
 pub use webhook_delays::{Punctuality, WebhookPath, WebhookReport};
 
 /// A channel as a label.
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+#[derive(Clone, Debug, Default, Hash, PartialEq, Eq, EncodeLabelSet)]
 pub struct OfChannel {
     channel: String,
 }
 
 /// A channel and a class of changes, as labels.
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+#[derive(Clone, Debug, Default, Hash, PartialEq, Eq, EncodeLabelSet)]
 pub struct OfClass {
     channel: String,
     class: &'static str,
 }
 
 /// A database of this node as a label.
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+#[derive(Clone, Debug, Default, Hash, PartialEq, Eq, EncodeLabelSet)]
 struct OfStore {
     store: &'static str,
 }
 
 /// An endpoint and the outcome of a post, as labels.
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+#[derive(Clone, Debug, Default, Hash, PartialEq, Eq, EncodeLabelSet)]
 pub struct Posted {
     endpoint: String,
     outcome: &'static str,
 }
 
 /// A channel and the HTTP status of an answer, as labels.
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+#[derive(Clone, Debug, Default, Hash, PartialEq, Eq, EncodeLabelSet)]
 pub struct AnswerLabels {
     channel: String,
     status: u16,
@@ -228,7 +230,7 @@ pub struct EscrowMetrics {
 }
 
 impl EscrowMetrics {
-    fn register(&self, to: &mut Registry) {
+    fn register(&self, to: &mut MetricRegistry) {
         let quota = "Units left of the quotas of this node";
         to.register("escrow_quota", quota, self.quota.clone());
         let held = "Reservations granted here from quotas";
@@ -250,18 +252,18 @@ struct Queues {
 }
 
 impl Queues {
-    fn register(&self, to: &mut Registry) {
+    fn register(&self, to: &mut MetricRegistry) {
         for (name, help, family) in [
-            ("queue_received", "Messages received, repetitions included", &self.received),
-            ("queue_deleted", "Messages deleted after they were durable", &self.deleted),
+            ("queue_received", "SQS messages received, including duplicates", &self.received),
+            ("queue_deleted", "SQS messages deleted after they were stored", &self.deleted),
             (
                 "queue_busy",
-                "Messages left in the queue, as nothing could be made durable",
+                "SQS messages left in the queue because they could not be stored",
                 &self.busy,
             ),
-            ("queue_extended", "Times that a message was hidden for longer", &self.extended),
-            ("queue_undeleted", "Durable messages that could not be deleted", &self.undeleted),
-            ("queue_failures", "Calls to a queue that failed", &self.failures),
+            ("queue_extended", "Extensions of an SQS visibility timeout", &self.extended),
+            ("queue_undeleted", "Stored SQS messages that could not be deleted", &self.undeleted),
+            ("queue_failures", "Failed calls to SQS", &self.failures),
         ] {
             to.register(name, help, family.clone());
         }
@@ -281,7 +283,7 @@ impl NodeMetrics {
     /// Creates metrics with nothing measured yet.
     #[must_use]
     pub fn new() -> Self {
-        let mut registry = Registry::with_prefix("stockraft");
+        let mut registry = MetricRegistry::new();
         let measures = Self {
             webhooks: Family::default(),
             accepted: Counter::default(),
@@ -328,33 +330,43 @@ impl NodeMetrics {
             registry: Mutex::new(Registry::default()),
         };
         measures.register(&mut registry);
-        Self { registry: Mutex::new(registry), ..measures }
+        Self { registry: Mutex::new(registry.inner), ..measures }
     }
 
-    fn register(&self, to: &mut Registry) {
-        let webhooks = "Webhooks answered, by channel and status";
+    /// Every metric in the `OpenMetrics` format, with one blank sample that names its labels.
+    pub fn describe() -> Result<String, std::fmt::Error> {
+        let (metrics, mut registry) = (Self::new(), MetricRegistry::with_blank_samples());
+        metrics.register(&mut registry);
+        let mut written = String::new();
+        text::encode_registry(&mut written, &metrics.process.registry())?;
+        text::encode(&mut written, &registry.inner)?;
+        Ok(written)
+    }
+
+    fn register(&self, to: &mut MetricRegistry) {
+        let webhooks = "Webhook requests, by channel and response status";
         to.register("webhooks", webhooks, self.webhooks.clone());
-        to.register("deliveries_accepted", "Deliveries made durable here", self.accepted.clone());
-        to.register("deliveries_applied", "Deliveries in the agreed state", self.applied.clone());
-        let repeated = "Deliveries that repeated one applied before";
+        to.register("deliveries_accepted", "Events stored on this node", self.accepted.clone());
+        to.register("deliveries_applied", "Events committed and applied", self.applied.clone());
+        let repeated = "Duplicate events that were ignored";
         to.register("deliveries_duplicate", repeated, self.duplicates.clone());
-        to.register("movements", "Lines of the ledger", self.movements.clone());
-        to.register("dead_letters", "Deliveries that could not be applied", self.dead.clone());
-        to.register("pushes_confirmed", "Quantities that channels took", self.pushed.clone());
-        let failures = "Pushes that a channel refused or that need another try";
+        to.register("movements", "Stock movements recorded", self.movements.clone());
+        to.register("dead_letters", "Events that could not be applied", self.dead.clone());
+        to.register("pushes_confirmed", "Pushes that a channel confirmed", self.pushed.clone());
+        let failures = "Pushes that were rejected or need a retry";
         to.register("push_failures", failures, self.push_failures.clone());
-        let breaker = "Whether this node calls a channel: 0 as usual, 1 probing, 2 not for a while";
+        let breaker = "State of a channel's circuit breaker: 0 closed, 1 half-open, 2 open";
         to.register("channel_breaker", breaker, self.breakers.clone());
-        let window = "From the receipt of a change to the channel's confirmation";
+        let window = "Time from receiving a change to the channel's confirmation";
         to.register_with_unit("push_window", window, Unit::Seconds, self.push_seconds.clone());
         let in_time = "Pushes confirmed by their deadline";
         to.register("pushes_in_time", in_time, self.push_in_time.clone());
         to.register("orders_fetched", "Orders fetched by id", self.fetched.clone());
-        to.register("polls", "Polls of a channel's API that came to their end", self.polls.clone());
-        let failures = "Questions to a channel's API that failed";
+        to.register("polls", "Completed polls of a channel's API", self.polls.clone());
+        let failures = "Failed read requests to a channel's API";
         to.register("fetch_failures", failures, self.fetch_failures.clone());
         self.queues.register(to);
-        let posts = "Messages posted to endpoints, by what became of it";
+        let posts = "Messages posted to endpoints, by outcome: taken or failed";
         to.register("endpoint_posts", posts, self.posts.clone());
         self.held.register(to);
         self.escrow.register(to);
@@ -368,18 +380,18 @@ impl NodeMetrics {
         );
         to.register(
             "queue_failing",
-            "Whether this node cannot read a channel's queue",
+            "Whether this node cannot read a channel's SQS queue",
             self.queue_failing.clone(),
         );
-        let ack = "From the receipt of a webhook to its 200";
+        let ack = "Time from receiving a webhook to its 200 response";
         to.register_with_unit("webhook_ack", ack, Unit::Seconds, self.ack_seconds.clone());
-        let commit = "From a proposal of this node to its commit";
+        let commit = "Time from a proposal of this node to its commit";
         to.register_with_unit("commit", commit, Unit::Seconds, self.commit_seconds.clone());
-        let sync = "Time of each sync to the disk, by store";
+        let sync = "Duration of disk syncs, by store: log (Raft) or inbox (webhooks)";
         to.register_with_unit("sync", sync, Unit::Seconds, self.sync_seconds.clone());
-        let backlog = "Deliveries accepted here that the cluster has not agreed on yet";
+        let backlog = "Events stored on this node and not yet committed";
         to.register("inbox_backlog", backlog, self.backlog.clone());
-        let evicted = "Delivery keys dropped before their window was over";
+        let evicted = "Deduplication keys of events that were evicted early";
         to.register("delivery_keys_evicted", evicted, self.evicted_keys.clone());
         let evicted =
             "Ids of movements dropped before their 90 days were over, by the rules of release 0.2";

@@ -52,17 +52,17 @@ impl ProcessMetrics {
     pub(super) fn registry(&self) -> Registry {
         let mut registry = Registry::default();
         for (name, help, gauge) in [
-            ("process_resident_memory_bytes", "Memory in use", &self.memory),
-            ("process_open_fds", "Open files and sockets", &self.open_files),
+            ("process_resident_memory_bytes", "Resident memory (Linux only)", &self.memory),
+            ("process_open_fds", "Open file descriptors (Linux only)", &self.open_files),
             ("process_start_time_seconds", "When this process started", &self.started),
-            ("stockraft_disk_free_bytes", "Room left where the data are", &self.free_disk),
+            ("stockraft_disk_free_bytes", "Free space in the data directory", &self.free_disk),
         ] {
             registry.register(name, help, gauge.clone());
         }
-        let help = "Processor time used";
+        let help = "CPU time used (Linux only)";
         registry.register("process_cpu_seconds", help, self.processor.clone());
         let build = Info::new([("version", env!("CARGO_PKG_VERSION"))]);
-        registry.register("stockraft_build", "This program", build);
+        registry.register("stockraft_build", "The version of this binary", build);
         registry
     }
 }

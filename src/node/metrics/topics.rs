@@ -5,14 +5,15 @@ use std::sync::atomic::AtomicU64;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
 use state::State;
 
 use base::clock;
 use state::queue::backlog::GroupBacklog;
 
+use super::registry::MetricRegistry;
+
 /// A group of workers as labels.
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+#[derive(Clone, Debug, Default, Hash, PartialEq, Eq, EncodeLabelSet)]
 struct GroupLabels {
     topic: String,
     group: String,
@@ -55,12 +56,12 @@ impl TopicMetrics {
         }
     }
 
-    pub(super) fn register(&self, to: &mut Registry) {
+    pub(super) fn register(&self, to: &mut MetricRegistry) {
         for (name, help, gauges) in [
-            ("topic_ready", "Messages for the next worker", &self.ready),
-            ("topic_delayed", "Messages to be tried again later", &self.delayed),
-            ("topic_leased", "Messages with a worker", &self.leased),
-            ("topic_dead", "Messages that were given up", &self.dead),
+            ("topic_ready", "Messages ready to be leased", &self.ready),
+            ("topic_delayed", "Messages waiting for a retry", &self.delayed),
+            ("topic_leased", "Messages leased to a worker", &self.leased),
+            ("topic_dead", "Dead letters of a group", &self.dead),
             ("topic_oldest_seconds", "Age of the oldest unfinished message", &self.oldest),
         ] {
             to.register(name, help, gauges.clone());
