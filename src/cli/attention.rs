@@ -19,10 +19,10 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(15);
 pub(super) struct AttentionArgs {
     #[command(subcommand)]
     command: Option<AttentionCommand>,
-    /// Items of each kind: 20 if not given, at most 500.
+    /// Maximum number of items of each kind, up to 500. Defaults to 20.
     #[arg(long)]
     limit: Option<usize>,
-    /// Lists the items that are snoozed or dismissed.
+    /// List the items that are snoozed or dismissed.
     #[arg(long)]
     hidden: bool,
     #[command(flatten)]
@@ -31,7 +31,7 @@ pub(super) struct AttentionArgs {
 
 #[derive(Subcommand)]
 enum AttentionCommand {
-    /// Sends a test message to the mail addresses and the chats in the node's config.
+    /// Sends a test alert to the configured email addresses and chats.
     #[command(after_help = "Example:\n  stockraft attention test")]
     Test,
     /// Hides an item for a time.
@@ -39,7 +39,7 @@ enum AttentionCommand {
     Snooze {
         /// The item's id, which the list shows in brackets.
         id: String,
-        /// How long, at most 90 days.
+        /// How long to hide it, up to 90 days.
         #[arg(long = "for", default_value = "1d", value_parser = humantime::parse_duration)]
         duration: Duration,
     },

@@ -25,9 +25,9 @@ const SHOWN_MAX: usize = 100;
 
 #[derive(Args)]
 pub(super) struct AuditArgs {
-    /// One channel; all if not given.
+    /// The channel to audit. Defaults to all.
     channel: Option<String>,
-    /// Show the last audit, and start none.
+    /// Show the result of the last audit instead of starting one.
     #[arg(long)]
     last: bool,
     #[command(flatten)]

@@ -8,7 +8,7 @@
 //! | `import` | commands that send files; `change`, `feed` |
 //! | `cluster` | `cluster`, `setup`, `join`, `cert`, `check`, `doctor` |
 //! | `order`, `queue`, `attention`, `audit`, `report`, `user`, `setting`, `sim_marketplace` | the command of the same name |
-//! | `manual` | `completions`, `man` |
+//! | `help`, `manual` | the groups of `--help`; `completions`, `man` |
 //! | `ask`, `output`, `logging` | shared: requests to a node, tables and JSON, the log |
 //!
 //! `demo` and `sim` are in `src/lab/`.
@@ -18,6 +18,7 @@ mod attention;
 mod audit;
 mod channel;
 mod cluster;
+mod help;
 mod import;
 mod logging;
 mod manual;
@@ -36,14 +37,15 @@ use std::process::ExitCode;
 use std::sync::OnceLock;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{Args, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 
 use base::terminal::{say, say_error};
+pub use help::command;
 use model::{Named, OpenEnum};
 
-/// Inventory sync for sellers on several channels, in several regions: one binary a region and nothing else.
+/// Keeps inventory in sync across shops, marketplaces and ERPs.
 #[derive(Parser)]
-#[command(name = "stockraft", version, after_help = "Example:\n  stockraft demo --seconds 60")]
+#[command(name = "stockraft", version, after_help = help::FOOTER)]
 struct Cli {
     #[command(subcommand)]
     command: CliCommand,
@@ -51,7 +53,9 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum CliCommand {
-    /// Runs one regional node. Without a config, it creates a cluster of one node on loopback.
+    /// Runs a node.
+    ///
+    /// Without a config, it bootstraps a single-node cluster on loopback.
     #[command(after_help = "Example:\n  stockraft serve --config eu.toml")]
     Serve {
         /// The node's config; see config.default.toml.
@@ -63,22 +67,26 @@ enum CliCommand {
         #[arg(long, hide = true)]
         stop_with_stdin: bool,
     },
-    /// Writes the config and the keys of a new cluster's first node, with TLS on each listener.
+    /// Sets up and starts the first node of a new cluster.
+    ///
+    /// It writes the config and the keys, with TLS on every listener.
     #[command(
         after_help = "Example:\n  stockraft setup --region eu --host eu.example.net --domain eu.example.net"
     )]
     Setup(cluster::setup::SetupArgs),
-    /// Makes this machine a node of a cluster, with a token of `cluster invite`.
+    /// Joins a cluster with a token from `cluster invite`.
     #[command(
         after_help = "Example:\n  stockraft join stockraft-join.aHR0… --region us --host us.example.net"
     )]
     Join(cluster::setup::JoinArgs),
-    /// Asks all nodes, and gives one verdict with reasons and cures. Exit code 1 if there is a fault.
+    /// Checks the health of all nodes, and suggests fixes.
+    ///
+    /// Exits with 1 if it finds an error.
     #[command(
         after_help = "Example:\n  stockraft doctor --node https://eu.example.net:8081,https://us.example.net:8081"
     )]
     Doctor(NodeAddress),
-    /// Prints the completions for a shell.
+    /// Prints a shell completion script.
     #[command(
         after_help = "Example:\n  stockraft completions bash > ~/.local/share/bash-completion/completions/stockraft"
     )]
@@ -86,84 +94,95 @@ enum CliCommand {
         /// The shell.
         shell: clap_complete::Shell,
     },
-    /// Writes a manual page for each command.
+    /// Writes a man page for each command.
     #[command(after_help = "Example:\n  stockraft man ~/.local/share/man/man1")]
     Man {
         /// The directory to write to.
         dir: PathBuf,
     },
-    /// Runs a whole cluster on loopback, with simulated stores that sell and receive quantities.
+    /// Runs a local cluster with simulated shops.
     #[command(
         after_help = "Example:\n  stockraft demo --regions eu,us,apac --rate 50 --seconds 60"
     )]
     Demo(demo::DemoOptions),
-    /// Simulates a cluster from a seed: nodes, disks, networks, clocks and marketplaces that fail.
+    /// Runs a deterministic simulation of a cluster.
+    ///
+    /// Nodes, disks, networks, clocks and marketplaces fail in virtual time, as the seed decides.
     #[command(after_help = "Example:\n  stockraft sim --seed 7 --hours 240 --events 10000")]
     Sim(sim::SimOptions),
-    /// Runs one simulated marketplace, to try a set-up of your own against it.
+    /// Runs a simulated marketplace to test your setup against.
     #[command(
         after_help = "Example:\n  stockraft sim-marketplace --kind woocommerce --items 20 --orders-per-second 2"
     )]
     SimMarketplace(sim_marketplace::SimulateArgs),
-    /// Validates a config and its certificates, and reports every error with its line.
+    /// Validates a config file and its certificates.
+    ///
+    /// Every error in the config is reported with its line.
     #[command(after_help = "Example:\n  stockraft check --config eu.toml")]
     Check {
         /// The config to validate.
         #[arg(long)]
         config: PathBuf,
     },
-    /// Operates a cluster through the API of one of its nodes.
+    /// Manages members, backups and keys.
     #[command(after_help = "Example:\n  stockraft cluster status --node http://127.0.0.1:8081")]
     Cluster {
         #[command(subcommand)]
         command: cluster::ClusterCommand,
     },
-    /// Lists everything that waits for a person, with its cure.
+    /// Lists the items that need attention, with their fixes.
+    ///
+    /// Exits with 0 even if there are items.
     #[command(after_help = "Example:\n  stockraft attention")]
     Attention(attention::AttentionArgs),
-    /// Compares each channel's own listings and orders with the ledger, and repairs what is safe. Exits with 1 on findings.
+    /// Compares channels' listings and orders with the ledger.
+    ///
+    /// Safe repairs are made automatically. Exits with 1 if there are findings.
     #[command(after_help = "Example:\n  stockraft audit ebay")]
     Audit(audit::AuditArgs),
-    /// Shows verified listings, sales and update times by shop, oversells, the value of the stock, and what runs out.
+    /// Reports sales, sync status and stock value.
+    ///
+    /// It shows verified listings, sales and update times by shop, oversells, the stock value, and the SKUs that run out
+    /// next.
     #[command(after_help = "Example:\n  stockraft report --day 2026-12-31 --export value.csv")]
     Report(report::ReportArgs),
-    /// Invites and removes the people who sign in to the console, and recovers a lost login.
+    /// Manages console users, and recovers a lost login.
     #[command(after_help = "Example:\n  stockraft user invite Anna --role owner")]
     User(user::UserArgs),
-    /// Sets mail, chats, backups and API tokens for the whole cluster.
+    /// Manages email, chat, backup and API token settings.
     #[command(after_help = "Example:\n  stockraft setting list")]
     Setting(setting::SettingArgs),
-    /// Reads and changes the ledger.
+    /// Shows, receives, adjusts, counts and imports stock.
     #[command(after_help = "Example:\n  stockraft stock receive MUG-01 100 --reference PO-7")]
     Stock {
         #[command(subcommand)]
         command: stock::StockCommand,
     },
-    /// Describes, renames, merges and archives SKUs.
+    /// Edits, renames, merges and archives SKUs.
     #[command(after_help = "Example:\n  stockraft sku rename MUG-01 MUG-BLUE")]
     Sku {
         #[command(subcommand)]
         command: stock::sku::SkuCommand,
     },
-    /// Lists and sets kits: SKUs that consist of others.
+    /// Manages bundles: SKUs that consist of other SKUs.
     #[command(after_help = "Example:\n  stockraft kit set TEA-SET MUG-01=2 POT")]
     Kit {
         #[command(subcommand)]
         command: stock::sku::KitCommand,
     },
-    /// Lists and undoes imports, receipts, mappings and new policies.
+    /// Lists and undoes imports and other bulk changes.
     #[command(after_help = "Example:\n  stockraft change undo last")]
     Change {
         #[command(subcommand)]
         command: import::change::ChangeCommand,
     },
-    /// Takes the levels that a warehouse or a supplier sends again and again.
+    /// Manages recurring stock files from warehouses and suppliers.
     #[command(after_help = "Example:\n  stockraft feed list")]
     Feed {
         #[command(subcommand)]
         command: import::feed::FeedCommand,
     },
-    /// Shows and sets how much of the stock each channel may show.
+    /// Manages safety stock and allocation between channels.
     #[command(after_help = "Example:\n  stockraft policy set --channel ebay --keep-back 2")]
     Policy {
         #[command(subcommand)]
@@ -172,13 +191,13 @@ enum CliCommand {
     /// Turns a workbook into text. A node runs this by itself.
     #[command(name = api::imports::WORKBOOK_COMMAND, hide = true, after_help = "Example:\n  stockraft read-workbook < stock.xlsx")]
     Workbook,
-    /// Finds orders, and ends those that their channel never will.
+    /// Finds and closes orders, and records returns.
     #[command(after_help = "Example:\n  stockraft order list --older-than 14d")]
     Order {
         #[command(subcommand)]
         command: order::OrderCommand,
     },
-    /// Holds units for a customer, sells them, or releases them.
+    /// Creates, confirms and releases stock reservations.
     #[command(
         after_help = "Example:\n  stockraft reservation create MUG-01=2 --ttl 15m --reference cart-7"
     )]
@@ -186,29 +205,29 @@ enum CliCommand {
         #[command(subcommand)]
         command: stock::reservation::ReservationCommand,
     },
-    /// Shows topics and messages, tries dead letters again, and pauses topics.
+    /// Inspects and pauses topics, and retries dead letters.
     #[command(after_help = "Example:\n  stockraft queue dlq orders.created")]
     Queue {
         #[command(subcommand)]
         command: queue::QueueCommand,
     },
-    /// Shows and operates channels, and maps their listings to SKUs.
+    /// Connects and manages channels, and links their listings.
     #[command(after_help = "Example:\n  stockraft channel map listings.csv")]
     Channel {
         #[command(subcommand)]
         command: channel::ChannelCommand,
     },
-    /// Shows where a channel and the ledger disagree, and decides which is right.
+    /// Resolves differences between a channel and the ledger.
     #[command(after_help = "Example:\n  stockraft drift list")]
     Drift {
         #[command(subcommand)]
         command: channel::drift::DriftCommand,
     },
-    /// Computes the buffer for a risk, what it saves and what it costs.
+    /// Calculates safety stock for a given risk, and its cost.
     #[command(after_help = "Example:\n  stockraft plan --sku MUG-01 --lag 15m --risk 0.1%\n  \
                             stockraft plan --velocity 20 --channels 3 --lag 5s --stock 500")]
     Plan(channel::plan::PlanArgs),
-    /// Creates the cluster's own certificate authority and the nodes' certificates.
+    /// Creates the cluster's CA and node certificates.
     #[command(
         after_help = "Example:\n  stockraft cert ca && stockraft cert node --id 1 --host eu.example.net"
     )]
@@ -221,7 +240,8 @@ enum CliCommand {
 /// How to reach a node.
 #[derive(Args)]
 struct NodeAddress {
-    /// URL of a node's admin listener. Of several, with commas between them, the first that reaches a leader is asked.
+    /// The URL of a node's admin listener. From a comma-separated list, the first node that reaches a leader is used, or
+    /// else the first that responds.
     #[arg(
         long,
         env = "STOCKRAFT_NODE",
@@ -230,10 +250,10 @@ struct NodeAddress {
         global = true
     )]
     node: Vec<String>,
-    /// A PEM file with the authority of the node's certificate, if the system does not trust it.
+    /// A PEM file with the CA of the node's certificate, if the system does not trust it.
     #[arg(long, env = "STOCKRAFT_CA", value_name = "FILE", global = true)]
     ca: Option<PathBuf>,
-    /// An admin token.
+    /// An API token. Prefer the environment variable, because other users can see a command line.
     #[arg(long, env = "STOCKRAFT_TOKEN", hide_env_values = true, global = true)]
     token: Option<String>,
     /// The output format.
@@ -257,7 +277,7 @@ fn one_of<T: Named + Send + Sync>() -> impl TypedValueParser<Value = OpenEnum<T>
 /// Runs the command that the process was started with.
 #[must_use]
 pub fn main() -> ExitCode {
-    let cli = Cli::parse();
+    let cli = Cli::from_arg_matches(&command().get_matches()).unwrap_or_else(|error| error.exit());
     logging::start();
     end_with_any_panic();
     plant_bug();

@@ -23,7 +23,7 @@ pub(super) enum OrderCommand {
     #[command(after_help = "Example:\n  stockraft order list --sku MUG-01 --older-than 14d\n  \
                             stockraft order list --number 1042")]
     List(OrderFilterArgs),
-    /// Shows the way of an order: when it was heard of and booked, and whether the other channels show it.
+    /// Shows an order's timeline: when it was received and recorded, and whether the other channels were updated.
     #[command(after_help = "Example:\n  stockraft order show shopify 1042")]
     Show {
         /// The channel.
@@ -33,7 +33,7 @@ pub(super) enum OrderCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Takes goods back from a shipped order. If the shop restocks them too, they count once.
+    /// Records a return from a shipped order. If the shop also restocks the units, they count once.
     #[command(
         after_help = "Example:\n  stockraft order return shopify 1042 MUG-01 --sellable 2 --damaged 1"
     )]
@@ -53,7 +53,7 @@ pub(super) enum OrderCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Ends orders that their channel will never end, and says what became of their open units.
+    /// Closes orders that their channel will never close, and records the outcome of their open units.
     #[command(after_help = "Example:\n  stockraft order close woo 1042 1043 --as shipped")]
     Close {
         /// The channel.
@@ -61,8 +61,8 @@ pub(super) enum OrderCommand {
         /// The channel's numbers of the orders.
         #[arg(required = true)]
         numbers: Vec<String>,
-        /// shipped: the units leave the stock on hand now. cancelled: they can be sold again. counted: they have left,
-        /// and a count has taken them off already. booked: a movement has freed them already.
+        /// The outcome. shipped: deduct the units from the stock on hand now. cancelled: put them back on sale. counted:
+        /// they have left, and a count already deducted them. booked: a movement already released them.
         #[arg(long = "as", value_parser = one_of::<ClosingOutcome>())]
         outcome: OpenEnum<ClosingOutcome>,
         #[command(flatten)]
@@ -78,19 +78,19 @@ pub(super) struct OrderFilterArgs {
     /// Orders with this number, and their copies on other channels.
     #[arg(long)]
     number: Option<String>,
-    /// Orders with a line of this SKU, or of a kit that contains it.
+    /// Orders with a line of this SKU, or of a bundle that contains it.
     #[arg(long)]
     sku: Option<String>,
     /// Orders with this number or this SKU, in any letter case.
     #[arg(long)]
     search: Option<String>,
-    /// Sorts all orders by their time before --limit takes the first ones.
+    /// Sort all orders by their time before --limit takes the first ones.
     #[arg(long, value_parser = one_of::<OrderSort>())]
     sort: Option<OpenEnum<OrderSort>>,
     /// Orders with this status: open, unpaid, shipped, cancelled, written-off, closed, history, same-sale, or all.
     #[arg(long)]
     status: Option<String>,
-    /// Orders whose delivery in Odoo waits for a person, with any status.
+    /// Orders whose delivery order in Odoo needs attention, with any status.
     #[arg(long)]
     waiting: bool,
     /// Orders that were shipped or cancelled only in Odoo, or cancelled only in their shop, with any status.
@@ -102,7 +102,7 @@ pub(super) struct OrderFilterArgs {
     /// Orders that were placed at most this long ago.
     #[arg(long)]
     newer_than: Option<humantime::Duration>,
-    /// The most orders to show.
+    /// Maximum number of orders to show.
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(1..))]
     limit: u64,
     #[command(flatten)]

@@ -33,13 +33,13 @@ pub(super) enum QueueCommand {
         topic: String,
         #[command(flatten)]
         filter: ContentFilterArgs,
-        /// The most messages to show.
+        /// Maximum number of messages to show.
         #[arg(long, default_value_t = 20)]
         limit: u64,
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Shows dead letters and their reasons. The topic `deliveries` has the deliveries that could not be applied.
+    /// Shows dead letters and their reasons. The topic `deliveries` has the channel events that could not be applied.
     #[command(after_help = "Example:\n  stockraft queue dlq orders.created --reason timeout")]
     Dlq {
         /// The topic.
@@ -48,16 +48,16 @@ pub(super) enum QueueCommand {
         which: DeadLetterArgs,
         #[command(flatten)]
         filter: ContentFilterArgs,
-        /// Begins with the newest. Only the topic `deliveries` takes it.
+        /// Show the newest first. Only the topic `deliveries` supports this.
         #[arg(long)]
         newest_first: bool,
-        /// The most messages to show.
+        /// Maximum number of messages to show.
         #[arg(long, default_value_t = 20)]
         limit: u64,
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Tries dead letters again: these ids, or all that match the filters.
+    /// Retries dead letters: the given ids, or all that match the filters.
     #[command(after_help = "Example:\n  stockraft queue redrive orders.created --reason timeout")]
     Redrive {
         /// The topic.
@@ -118,13 +118,13 @@ pub(super) struct ContentFilterArgs {
 /// Filters for dead letters.
 #[derive(Args)]
 pub(super) struct DeadLetterArgs {
-    /// The group that gave the message up.
+    /// The consumer group in which the message failed.
     #[arg(long, default_value = "default")]
     group: String,
     /// Text anywhere in the reason.
     #[arg(long)]
     reason: Option<String>,
-    /// Given up at least this long ago.
+    /// Dead-lettered at least this long ago.
     #[arg(long)]
     older_than: Option<humantime::Duration>,
 }

@@ -25,13 +25,13 @@ pub(super) const NEWCOMER_TIMING: &str = "heartbeat = \"100ms\"\nelection = \"30
 #[derive(Args, Clone, Copy, Default)]
 #[group(conflicts_with = "config", multiple = true)]
 pub(super) struct Ports {
-    /// The port for webhooks. By default that of the first start, or 8080.
+    /// The port for webhooks. Defaults to that of the first start, or 8080.
     #[arg(long = "public-port", value_name = "PORT")]
     public: Option<NonZeroU16>,
-    /// The port of the API and the console. By default that of the first start, or 8081.
+    /// The port of the API and the console. Defaults to that of the first start, or 8081.
     #[arg(long = "admin-port", value_name = "PORT")]
     admin: Option<NonZeroU16>,
-    /// The port for other nodes. By default that of the first start, or 8082.
+    /// The port for other nodes. Defaults to that of the first start, or 8082.
     #[arg(long = "peer-port", value_name = "PORT")]
     peer: Option<NonZeroU16>,
 }
@@ -123,7 +123,7 @@ async fn reload_on_hangup(hangups: Option<Signal>, path: &Path, parts: &NodePart
                 for fault in faults.lines() {
                     tracing::error!(
                         fault,
-                        "the config has faults: the node goes on with the old one"
+                        "the config has errors: the node goes on with the old one"
                     );
                 }
             }

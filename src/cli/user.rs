@@ -21,34 +21,34 @@ pub(super) struct UserArgs {
 
 #[derive(Subcommand)]
 enum UserCommand {
-    /// Lists the people and their roles.
+    /// Lists the users and their roles.
     #[command(after_help = "Example:\n  stockraft user list")]
     List,
-    /// Adds a person, and prints the link with which they set their password.
+    /// Adds a user, and prints the link with which they set their password.
     #[command(after_help = "Example:\n  stockraft user invite 'Ben Okafor' --role warehouse")]
     Invite(NameAndRole),
-    /// Changes the role of a person.
+    /// Changes a user's role.
     #[command(after_help = "Example:\n  stockraft user set 'Ben Okafor' --role manager")]
     Set(NameAndRole),
-    /// Prints a new link for a person who has lost their password or their invitation.
+    /// Prints a new link for a user who has lost their password or invitation.
     #[command(after_help = "Example:\n  stockraft user reset Anna")]
     Reset {
-        /// The person.
+        /// The user's name.
         name: String,
     },
-    /// Removes a person, and ends their sessions.
+    /// Removes a user, and signs them out everywhere.
     #[command(after_help = "Example:\n  stockraft user remove 'Ben Okafor'")]
     Remove {
-        /// The person.
+        /// The user's name.
         name: String,
     },
 }
 
 #[derive(Args)]
 struct NameAndRole {
-    /// The name with which the person signs in.
+    /// The name with which the user signs in.
     name: String,
-    /// The role, which sets the person's permissions.
+    /// The role, which sets the user's permissions.
     #[arg(long, value_parser = one_of::<UserRole>())]
     role: OpenEnum<UserRole>,
 }

@@ -16,12 +16,12 @@ use model::catalogue::{
 pub(crate) struct BackordersArgs {
     /// The channel.
     channel: String,
-    /// Your decision on selling at 0. Sales below 0 count as oversold only if they are unintended.
+    /// Whether backorders are intended. Sales below 0 count as oversold only if they are unintended.
     #[arg(value_parser = one_of::<BackorderIntent>(), requires = "listings")]
     answer: Option<OpenEnum<BackorderIntent>>,
-    /// The ids of the listings that the answer is for.
+    /// The ids of the listings that the decision applies to.
     ids: Vec<String>,
-    /// Answers for all listings that have no answer of their own, later ones too.
+    /// Apply the decision to all listings that have none of their own, including future ones.
     #[arg(long, requires = "answer")]
     all: bool,
     #[command(flatten)]

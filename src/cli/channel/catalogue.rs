@@ -27,16 +27,16 @@ const SILENT_LOOKS_MAX: u32 = 200;
 pub(crate) struct CatalogueArgs {
     /// The channel.
     channel: String,
-    /// Reads the catalogue now, and waits for that.
+    /// Refresh the catalogue now, and wait until that is done.
     #[arg(long)]
     read: bool,
-    /// How far listings link themselves: not at all, to SKUs that exist, or also to new ones.
+    /// Automatic linking: disabled, to existing SKUs only, or also by creating SKUs.
     #[arg(long, value_parser = one_of::<Linking>())]
     linking: Option<OpenEnum<Linking>>,
-    /// Lists all its listings.
+    /// List all its listings.
     #[arg(long)]
     list: bool,
-    /// Lists only those that have this text in their id, SKU, name or barcode.
+    /// List only those that have this text in their id, SKU, name or barcode.
     #[arg(long, requires = "list")]
     search: Option<String>,
     #[command(flatten)]
@@ -50,10 +50,10 @@ pub(crate) struct LinkArgs {
     /// Listings and their SKUs, each as ID=SKU.
     #[arg(value_parser = link_of, required_unless_present_any = ["suggested", "new_skus"])]
     links: Vec<Link>,
-    /// Also links each unlinked listing that has exactly one suggestion.
+    /// Also link each unlinked listing that has exactly one suggestion.
     #[arg(long)]
     suggested: bool,
-    /// Makes a SKU of each unlinked listing without a suggestion. With ID=SKU, only allows these SKUs to be new.
+    /// Create a SKU for each unlinked listing without a suggestion. With ID=SKU, only allow those SKUs to be new.
     #[arg(long)]
     new_skus: bool,
     #[command(flatten)]
@@ -69,7 +69,7 @@ pub(crate) struct UnlinkArgs {
     /// The ids of the listings.
     #[arg(required = true)]
     ids: Vec<String>,
-    /// Leaves the quantities that they show. Otherwise they are lowered to 0.
+    /// Leave their quantities unchanged instead of setting them to 0.
     #[arg(long)]
     abandon: bool,
     #[command(flatten)]

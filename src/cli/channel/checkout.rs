@@ -15,10 +15,10 @@ use model::checkout::{CheckoutDetails, CheckoutPairing};
 pub(crate) struct CheckoutArgs {
     /// The channel.
     channel: String,
-    /// Saves the shop's plugin as this zip file.
+    /// Save the shop's plugin as this zip file.
     #[arg(long, value_name = "FILE", conflicts_with = "pair")]
     plugin: Option<PathBuf>,
-    /// Prints the secret pairing code, to paste into the plugin.
+    /// Print the secret pairing code, to paste into the plugin.
     #[arg(long)]
     pair: bool,
     #[command(flatten)]

@@ -11,18 +11,18 @@ use model::channels::{Decided, DecidedDrifts, DriftDetails, DriftFilter, DriftsD
 
 #[derive(Subcommand)]
 pub(crate) enum DriftCommand {
-    /// Lists differences between channels and the ledger that nothing explains and nobody has decided on.
+    /// Lists unexplained differences between channels and the ledger that need a decision.
     #[command(after_help = "Example:\n  stockraft drift list")]
     List {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Accepts a drift: the channel was right. It is read again, and the ledger's stock is adjusted.
+    /// Accepts the channel's quantity: reads it again, and adjusts the ledger.
     #[command(
         after_help = "Example:\n  stockraft drift accept 17\n  stockraft drift accept --channel woo"
     )]
     Accept(DecisionArgs),
-    /// Rejects a drift: the ledger is right, and nothing is moved.
+    /// Keeps the ledger's quantity, and closes the drift without a movement.
     #[command(
         after_help = "Example:\n  stockraft drift reject 17\n  stockraft drift reject --channel woo"
     )]
@@ -34,7 +34,7 @@ pub(crate) struct DecisionArgs {
     /// The id of the drift.
     #[arg(required_unless_present = "channel", conflicts_with_all = ["channel", "dry_run"])]
     id: Option<String>,
-    /// Instead: all drifts of this shop, after a preview.
+    /// Resolve all drifts of this channel instead, after a preview.
     #[arg(long)]
     channel: Option<String>,
     #[command(flatten)]

@@ -22,10 +22,10 @@ pub(crate) struct ExportArgs {
     /// The file to write, or - for standard output. The file appears only when it is complete.
     #[arg(default_value = "-")]
     file: PathBuf,
-    /// The change that made it live; the newest one if not given.
+    /// The change that made it live. Defaults to the newest one.
     #[arg(long)]
     change: Option<u64>,
-    /// The format; by the file's name if not given, or else CSV.
+    /// The file format. Defaults to the file's extension, or else CSV.
     #[arg(long, value_enum)]
     format: Option<ExportedFormat>,
     #[command(flatten)]

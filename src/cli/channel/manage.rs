@@ -31,31 +31,33 @@ const ORDERS_NAMED_MAX: usize = 10;
 pub(crate) struct SetArgs {
     /// The channel.
     channel: String,
-    /// Calls a second in the long run, such as 0.5.
+    /// The sustained rate limit in calls per second, such as 0.5.
     #[arg(long, group = "settings", value_parser = rate)]
     rate: Option<f64>,
-    /// Calls at once after a pause.
+    /// Maximum number of calls in a burst.
     #[arg(long, group = "settings")]
     burst: Option<u64>,
-    /// Calls a day; 0 for no limit. For eBay, those of the Trading API.
+    /// The daily rate limit in calls, or 0 for none. For eBay, it counts Trading API calls.
     #[arg(long, group = "settings")]
     per_day: Option<u64>,
     /// The id of the node that pushes to it and polls it.
     #[arg(long, group = "settings")]
     home: Option<u64>,
-    /// Leave that to the voter with the lowest id.
+    /// Clear --home, so that the voter with the lowest id pushes and polls.
     #[arg(long, group = "settings", conflicts_with = "home")]
     no_home: bool,
-    /// How long a repeated delivery is recognised, such as 7d.
+    /// How long duplicate events are recognised, such as 7d.
     #[arg(long, group = "settings")]
     dedup_window: Option<humantime::Duration>,
     /// Whether its orders are fetched and polled.
     #[arg(long, group = "settings", value_parser = ["on", "off"])]
     fetches: Option<String>,
-    /// The locations whose sum it shows, such as main,north. An order takes the first one that can ship all of it.
+    /// The locations whose total stock the channel shows, such as main,north. An order uses the first one that can ship all
+    /// of it.
     #[arg(long, group = "settings", value_name = "LOCATIONS")]
     sells_from: Option<String>,
-    /// The treatment of quantities that are changed in its admin: recorded as movements, held for a decision, or set back.
+    /// How to handle quantities edited in the shop's admin: record them as movements, hold them for review, or overwrite
+    /// them.
     #[arg(long, group = "settings", value_parser = one_of::<EditTreatment>())]
     edits: Option<OpenEnum<EditTreatment>>,
     #[command(flatten)]
@@ -71,10 +73,10 @@ fn rate(text: &str) -> Result<f64, &'static str> {
 pub(crate) struct CloseArgs {
     /// The channel.
     channel: String,
-    /// When it opens by itself: 2027-01-07T08:00:00+01:00, or a day, which means its beginning.
+    /// When to reopen automatically: a time such as 2027-01-07T08:00:00+01:00, or a date for the start of that day.
     #[arg(long)]
     until: Option<String>,
-    /// The zone of a time that names none: Europe/Berlin or +01:00. UTC if not given.
+    /// The time zone for a time without one, such as Europe/Berlin or +01:00. Defaults to UTC.
     #[arg(long, requires = "until")]
     time_zone: Option<String>,
     #[command(flatten)]
@@ -85,10 +87,12 @@ pub(crate) struct CloseArgs {
 pub(crate) struct RemoveArgs {
     /// The channel.
     channel: String,
-    /// Remove it at once, and leave the quantities that it shows. Without this, a terminal asks, and a script sets them to 0.
+    /// Remove it immediately, and leave its quantities unchanged. Without this flag, a terminal prompts, and a script sets
+    /// them to 0.
     #[arg(long)]
     abandon: bool,
-    /// Close its open orders, as `order close --as` does. Without this, they keep their units.
+    /// Close its open orders, as `order close --as` does. Without this flag, a terminal prompts, and in a script they keep
+    /// their units.
     #[arg(long, value_name = "OUTCOME", value_parser = one_of::<ClosingOutcome>())]
     open_orders: Option<OpenEnum<ClosingOutcome>>,
     #[command(flatten)]
@@ -213,7 +217,7 @@ fn removal_effect(channel: &ChannelDetails, abandon: bool) -> String {
         "is removed once all its listings are lowered to 0"
     };
     format!(
-        "{name} {how}.\nThe other channels get its share. Its later sales are not booked. Its links are kept for 30 days."
+        "{name} {how}.\nThe other channels get its share. Its later sales are not recorded. Its links are kept for 30 days."
     )
 }
 

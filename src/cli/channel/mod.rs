@@ -33,7 +33,7 @@ use model::mapping::{ListedName, ListingsQuery};
 
 #[derive(Subcommand)]
 pub(super) enum ChannelCommand {
-    /// Connects a shop for all nodes, or changes its settings. On a terminal it asks for what it needs.
+    /// Connects a shop for the whole cluster, or changes its settings. On a terminal, it prompts for missing values.
     #[command(after_help = "Example:\n  stockraft channel connect woo --kind woocommerce\n  \
         stockraft channel connect woo --kind woocommerce --api base_url=https://shop.example \\\n    \
         --api consumer_key=env:WOO_KEY --api consumer_secret=file:woo.secret \\\n    \
@@ -46,13 +46,13 @@ pub(super) enum ChannelCommand {
     #[command(after_help = "Example:\n  stockraft channel test woo\n  \
         stockraft channel test woo --sku MUG --yes --record woo.json")]
     Test(test::TestArgs),
-    /// Lists the channels and their state.
+    /// Lists the channels and their state: live, shadow, paused, closed or leaving.
     #[command(after_help = "Example:\n  stockraft channel list")]
     List {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Shows the state of one channel: its owner, waiting listings, and refused pushes.
+    /// Shows a channel's owner node, pending listings and rejected pushes.
     #[command(after_help = "Example:\n  stockraft channel status shopify-eu")]
     Status {
         /// The channel.
@@ -60,7 +60,7 @@ pub(super) enum ChannelCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Adds a channel of the node's config file to the cluster, or keeps one that is being removed.
+    /// Adds a channel from the node's config file to the cluster, or cancels a removal in progress.
     #[command(after_help = "Example:\n  stockraft channel add ebay")]
     Add {
         /// The channel.
@@ -68,10 +68,10 @@ pub(super) enum ChannelCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Changes settings of a channel. The others stay as they are.
+    /// Changes the given settings of a channel.
     #[command(after_help = "Example:\n  stockraft channel set ebay --rate 0.5 --per-day 5000")]
     Set(manage::SetArgs),
-    /// Lowers all listings of a channel to 0, and then removes it.
+    /// Sets all listings of a channel to 0, and then removes it. This cannot be undone.
     #[command(after_help = "Example:\n  stockraft channel remove ebay")]
     Remove(manage::RemoveArgs),
     /// Stops selling on a channel: its listings go to 0, and the other channels get its share.
@@ -85,7 +85,7 @@ pub(super) enum ChannelCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Stops pushing to a channel until it is resumed. It goes on selling what it shows: `close` stops that.
+    /// Pauses pushes to a channel. It keeps selling the quantities that it shows; use `close` to stop sales.
     #[command(after_help = "Example:\n  stockraft channel pause shopify-eu --why stocktaking")]
     Pause {
         /// The channel.
@@ -104,7 +104,7 @@ pub(super) enum ChannelCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Ends the shadow mode of a channel: from now on it is told its quantities.
+    /// Ends a channel's shadow mode after a preview, and starts updating its quantities.
     #[command(after_help = "Example:\n  stockraft channel live shopify-eu --dry-run")]
     Live {
         /// The channel.
@@ -133,7 +133,7 @@ pub(super) enum ChannelCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Reads what a channel shows and pushes wrong quantities again: one SKU at once, or all as its rate allows.
+    /// Reads a channel's quantities and corrects wrong ones: one SKU immediately, or all within the rate limit.
     #[command(after_help = "Example:\n  stockraft channel push shopify-eu MUG-01\n  \
         stockraft channel push shopify-eu --all")]
     Push {
@@ -148,7 +148,7 @@ pub(super) enum ChannelCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Checks a channel for drift now: asks for changed orders, and reads all quantities.
+    /// Checks a channel for drift now: polls for changed orders, and reads all quantities.
     #[command(after_help = "Example:\n  stockraft channel reconcile shopify-eu")]
     Reconcile {
         /// The channel.
@@ -165,7 +165,7 @@ pub(super) enum ChannelCommand {
         /// Whether quantities are pushed.
         #[arg(value_parser = ["on", "off"])]
         switch: String,
-        /// Overwrites the quantities in an ERP that differ from the ledger's.
+        /// Overwrite the quantities in an ERP that differ from the ledger's.
         #[arg(long)]
         overwrite: bool,
         #[command(flatten)]
@@ -179,7 +179,7 @@ pub(super) enum ChannelCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Takes the quantities of an ERP as the opening count of all SKUs that the ledger never counted.
+    /// Uses an ERP's quantities as the opening count of all SKUs that were never counted.
     #[command(after_help = "Example:\n  stockraft channel count odoo")]
     Count {
         /// The ERP.
@@ -187,8 +187,8 @@ pub(super) enum ChannelCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Resynchronises with an ERP that was restored from a backup: reads its orders again, recreates lost deliveries,
-    /// and replaces the stock on hand by its quantities.
+    /// Resynchronises with an ERP that was restored from a backup: reads its orders again, recreates lost delivery orders,
+    /// and replaces the stock on hand with its quantities.
     #[command(after_help = "Example:\n  stockraft channel resync odoo")]
     Resync {
         /// The ERP.
@@ -196,50 +196,49 @@ pub(super) enum ChannelCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Sets the location of a channel's place, such as the shop beside the warehouse. Orders of the place take stock
-    /// from it.
+    /// Maps a channel location, such as a retail store, to the stock locations that fill its orders.
     #[command(after_help = "Example:\n  stockraft channel place shopify-eu 70002 counter\n  \
         stockraft channel place shopify-eu 70003 north main\n  \
         stockraft channel place shopify-eu 70002 --close")]
     Place {
         /// The channel.
         channel: String,
-        /// The channel's own id of the place.
+        /// The channel's own id for the location.
         place: String,
         /// The location in the ledger, or several for their sum.
         #[arg(required_unless_present = "close", conflicts_with = "close")]
         location: Vec<String>,
-        /// Close the place: its listings show 0.
+        /// Close the channel location, which sets its listings to 0.
         #[arg(long)]
         close: bool,
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Shows where the places of a channel are.
+    /// Lists a channel's locations and the stock locations that they map to.
     #[command(after_help = "Example:\n  stockraft channel places shopify-eu --from-channel")]
     Places {
         /// The channel.
         channel: String,
-        /// Asks the channel which places it has: Shopify's locations, Walmart's ship nodes, Amazon's supply sources, Odoo's
-        /// stock locations.
+        /// Fetch the locations from the channel: Shopify's locations, Walmart's ship nodes, Amazon's supply sources, or
+        /// Odoo's stock locations.
         #[arg(long)]
         from_channel: bool,
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Shows what a channel's own ids stand for.
+    /// Lists a channel's listing ids and their SKUs.
     #[command(after_help = "Example:\n  stockraft channel listings shopify-eu\n  \
         stockraft channel listings --unlinked")]
     Listings {
-        /// The channel; all if not given.
+        /// The channel. Defaults to all.
         channel: Option<String>,
-        /// Shows the listings that are not linked, or in doubt, instead, with the reasons and with suggestions.
+        /// Show unlinked and doubtful listings instead, with reasons and suggestions.
         #[arg(long)]
         unlinked: bool,
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Shows the catalogue of a channel, reads it, or sets how its listings link themselves.
+    /// Shows or refreshes a channel's catalogue, or sets its automatic linking mode.
     #[command(after_help = "Example:\n  stockraft channel catalogue shopify-eu --read --list\n  \
         stockraft channel catalogue shopify-eu --linking create")]
     Catalogue(catalogue::CatalogueArgs),
@@ -247,15 +246,15 @@ pub(super) enum ChannelCommand {
     #[command(after_help = "Example:\n  stockraft channel link woo 101=TEE-M 102=TEE-L\n  \
         stockraft channel link woo --suggested --dry-run")]
     Link(catalogue::LinkArgs),
-    /// Ends the links of listings. They do not link themselves again.
+    /// Unlinks listings, and sets them to 0. They are not linked again automatically.
     #[command(after_help = "Example:\n  stockraft channel unlink woo 101 --abandon")]
     Unlink(catalogue::UnlinkArgs),
-    /// Lists the listings that keep selling at 0, or says whether that is intended.
+    /// Lists the listings that allow backorders, or marks that as intended or unintended.
     #[command(
         after_help = "Example:\n  stockraft channel backorders woo\n  stockraft channel backorders woo intended --all\n  stockraft channel backorders woo unintended 101"
     )]
     Backorders(backorders::BackordersArgs),
-    /// Shows or sets up the protection of a shop's checkout, which refuses the second buyer of a last unit.
+    /// Shows or sets up checkout protection, which refuses the second buyer of the last unit.
     #[command(
         after_help = "Example:\n  stockraft channel checkout woo --plugin stockraft.zip\n  stockraft channel checkout woo --pair\n  stockraft channel checkout woo"
     )]

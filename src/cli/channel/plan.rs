@@ -33,19 +33,19 @@ pub(crate) struct PlanArgs {
     /// The SKU. Values that you do not give are read from the node.
     #[arg(long, required_unless_present = "velocity")]
     sku: Option<String>,
-    /// Units sold an hour, on all channels together.
+    /// Units sold per hour, across all channels.
     #[arg(long)]
     velocity: Option<f64>,
-    /// Time until a channel shows a sale made elsewhere; the longest measured one if not given.
+    /// Time until a channel shows a sale made elsewhere. Defaults to the longest measured one.
     #[arg(long)]
     lag: Option<humantime::Duration>,
-    /// The probability that a buffer is too small, each time.
+    /// The accepted probability, each time, that the safety stock is too small.
     #[arg(long, default_value = "0.1%")]
     risk: String,
     /// Number of channels, each with the same sales. Used with --velocity.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=256))]
     channels: u32,
-    /// Units sold between two deliveries; what is available now if not given.
+    /// Units sold between two restocks. Defaults to the available stock.
     #[arg(long, value_parser = clap::value_parser!(i64).range(1..))]
     stock: Option<i64>,
     #[command(flatten)]

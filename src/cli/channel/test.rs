@@ -23,16 +23,16 @@ const LOOK: Duration = Duration::from_millis(100);
 pub(crate) struct TestArgs {
     /// The channel.
     channel: String,
-    /// The SKU whose listing is tested; by default one with much stock.
+    /// The SKU whose listing is tested. Defaults to a well-stocked one.
     #[arg(long)]
     sku: Option<String>,
-    /// Save the exchanges with the service in this file, without secrets or personal data, for a bug report.
+    /// Save the requests and responses to this file for a bug report, without secrets or personal data.
     #[arg(long, value_name = "FILE")]
     record: Option<PathBuf>,
-    /// The longest wait for the webhook [default: 90].
+    /// How long to wait for the webhook [default: 90].
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(..=120))]
     webhook_wait: Option<u64>,
-    /// Only read, and do not ask.
+    /// Run only the read checks, without prompting.
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
     /// Lower the listing without asking.

@@ -37,8 +37,8 @@ pub(crate) struct BackupSource {
     /// The key of an encrypted backup.
     #[arg(long, value_name = "env:NAME|file:PATH", value_parser = key)]
     key: Option<BackupKey>,
-    /// A node's config, whose section `[backup]` has the place, the credentials and the key. Without it, the credentials
-    /// are `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and `AWS_CA_BUNDLE` names an own authority.
+    /// A node's config, whose `[backup]` section has the destination, the credentials and the key. Without it, the
+    /// credentials come from `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and a private CA from `AWS_CA_BUNDLE`.
     #[arg(long)]
     config: Option<PathBuf>,
 }
@@ -313,7 +313,7 @@ pub(crate) async fn restore(
     show(target, &answer, |_: &Answer<Confirmation>| {
         let in_shadow = channels.iter().filter(|channel| channel.definition.shadow).map(|channel| {
             let name = cell(&channel.name);
-            format!("nothing is sent to {name}: book what happened since the backup, then `stockraft channel live {name}`")
+            format!("nothing is sent to {name}: record what happened since the backup, then `stockraft channel live {name}`")
         });
         let copy = shadow.then(|| {
             "this is a copy: it changes nothing outside until `stockraft cluster activate`".into()

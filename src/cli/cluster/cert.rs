@@ -16,19 +16,19 @@ const LIFE_MS_MAX: u64 = 30 * 366 * DAY_MS;
 
 #[derive(Subcommand)]
 pub(crate) enum CertCommand {
-    /// Creates the certificate authority: ca.pem for every node, and its key ca.key.
+    /// Creates the cluster's CA: the certificate ca.pem for every node, and its key ca.key.
     #[command(after_help = "Example:\n  stockraft cert ca --dir certs")]
     Ca {
         /// The directory to write to.
         #[arg(long, default_value = ".")]
         dir: PathBuf,
     },
-    /// Creates the certificate and key of one node, signed by the authority in the same directory.
+    /// Creates the certificate and key of one node, signed by the CA in the same directory.
     #[command(
         after_help = "Example:\n  stockraft cert node --dir certs --id 1 --host eu.example.net"
     )]
     Node {
-        /// The directory of the authority, which is also written to.
+        /// The directory with the CA. The new files are written there too.
         #[arg(long, default_value = ".")]
         dir: PathBuf,
         /// The node's id.
@@ -37,7 +37,7 @@ pub(crate) enum CertCommand {
         /// Names or addresses of the node. Peers check only the id, and clients of its admin listener check these.
         #[arg(long = "host")]
         hosts: Vec<String>,
-        /// The certificate's life. Nothing renews it.
+        /// The time until the certificate expires. It is not renewed automatically.
         #[arg(long, default_value = "10years", value_parser = life)]
         valid_for: u64,
     },
@@ -54,7 +54,7 @@ pub(crate) fn run(command: CertCommand) -> Result<(), CommandError> {
             let read = |name: &str| {
                 let path = dir.join(name);
                 std::fs::read(&path).map_err(|error| {
-                    let hint = "make the authority first: stockraft cert ca";
+                    let hint = "create the CA first: stockraft cert ca";
                     CommandError::Operation(format!("{}: {error}; {hint}", path.display()))
                 })
             };

@@ -29,7 +29,7 @@ async fn ask(client: &ApiClient) -> Result<NodeHealth, String> {
         client.fetch(&ApiCall::get(&["cluster", "health"])).await
     })
     .await;
-    match asked.map_err(|_| format!("{}: no answer in {} s", client.node(), TIMEOUT.as_secs()))? {
+    match asked.map_err(|_| format!("{}: no response in {} s", client.node(), TIMEOUT.as_secs()))? {
         Err(ClientError::Refused { node, status: StatusCode::NOT_FOUND, .. }) => {
             Err(format!("{node}: it is no admin listener, or runs a release before 0.3"))
         }

@@ -32,13 +32,13 @@ const LEADER_ANSWERS: Duration = Duration::from_secs(2);
 
 #[derive(Subcommand)]
 pub(super) enum ClusterCommand {
-    /// Shows a node's view of the cluster.
+    /// Shows a node's view of the cluster, with its certificates and each member's last reported version.
     #[command(after_help = "Example:\n  stockraft cluster status --output json")]
     Status {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Creates a cluster from this node alone, or with the nodes named.
+    /// Bootstraps a cluster from this node and any given members.
     #[command(
         after_help = "Example:\n  stockraft cluster init --member 2,us,127.0.0.1:8092,127.0.0.1:8091"
     )]
@@ -49,10 +49,10 @@ pub(super) enum ClusterCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Prints the command with which one new machine joins the cluster.
+    /// Prints a single-use command that joins a new machine to the cluster.
     #[command(after_help = "Example:\n  stockraft cluster invite --valid-for 10m")]
     Invite {
-        /// How long the token can be used, a day at most.
+        /// The time until the token expires, up to one day.
         #[arg(long, default_value = "1h", value_parser = humantime::parse_duration)]
         valid_for: Duration,
         #[command(flatten)]
@@ -64,7 +64,7 @@ pub(super) enum ClusterCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Withdraws an invitation.
+    /// Revokes an invitation.
     #[command(after_help = "Example:\n  stockraft cluster withdraw 3fa9c01b77e2")]
     Withdraw {
         /// The invitation's id in `cluster invitations`.
@@ -72,10 +72,10 @@ pub(super) enum ClusterCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Adds a node that was set up by hand. It copies the log and does not vote yet.
+    /// Adds a manually configured node as a learner, which replicates the log and does not vote.
     #[command(after_help = "Example:\n  stockraft cluster join 4,us2,10.0.0.4:8082,10.0.0.4:8081")]
     Join {
-        /// ID,REGION,PEER,ADMIN.
+        /// The new member, as ID,REGION,PEER,ADMIN.
         #[arg(value_parser = member)]
         member: MemberSpec,
         #[command(flatten)]
@@ -104,8 +104,8 @@ pub(super) enum ClusterCommand {
     Remove {
         /// The node's id.
         id: u64,
-        /// The node and its disk are destroyed: its quotas become available to all again. You can also report this
-        /// after the node was removed.
+        /// Confirm that the node and its disk are destroyed, which releases its reservation quotas. This also works after
+        /// the node was removed.
         #[arg(long)]
         destroyed: bool,
         #[command(flatten)]
@@ -127,7 +127,7 @@ pub(super) enum ClusterCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Replaces the CA and the cluster key, and withdraws all invitations, while the cluster runs.
+    /// Rotates the CA and the cluster key, and revokes all invitations, while the cluster runs.
     #[command(after_help = "Example:\n  stockraft cluster rotate")]
     Rotate(rotation::RotateArgs),
     /// Shows the progress of a rotation, and the removed nodes that make one necessary.
@@ -136,7 +136,7 @@ pub(super) enum ClusterCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Asks the leader to hand over to a voter.
+    /// Transfers leadership to another voter.
     #[command(after_help = "Example:\n  stockraft cluster transfer-leader 2")]
     TransferLeader {
         /// The new leader.
@@ -144,7 +144,7 @@ pub(super) enum ClusterCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Has all nodes check their replicas, and compares them. Exit code 1 if anything is wrong.
+    /// Verifies and compares the replicas of all nodes. Exits with 1 on any error.
     #[command(after_help = "Example:\n  stockraft cluster verify --wait-s 600")]
     Verify {
         /// Seconds to wait for the nodes.
@@ -156,12 +156,12 @@ pub(super) enum ClusterCommand {
     /// Writes all data that the node has applied to one file. Keep it on another machine.
     #[command(after_help = "Example:\n  stockraft cluster backup monday.stockraft")]
     Backup {
-        /// The file to write, or - for standard output. Only you may read it, because it holds the data of webhooks.
+        /// The file to write, or - for standard output. Only its owner can read it, because it contains webhook data.
         file: PathBuf,
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Writes a backup from the data directory of a node that does not run.
+    /// Writes a backup from the data directory of a stopped node.
     #[command(
         after_help = "Example:\n  stockraft cluster backup-stopped rescue.stockraft --config /etc/stockraft/node.toml"
     )]
@@ -172,38 +172,38 @@ pub(super) enum ClusterCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Creates a cluster from a backup, on a node that belongs to none. All nodes of the old cluster must be gone, with
-    /// their data directories, unless you give --shadow.
+    /// Bootstraps a cluster from a backup, on a node that belongs to none. Unless you pass --shadow, all nodes of the old
+    /// cluster and their data directories must be gone.
     #[command(
         after_help = "Example:\n  stockraft cluster restore monday.stockraft\n  stockraft cluster restore --config /etc/stockraft/node.toml"
     )]
     Restore {
         #[command(flatten)]
         source: BackupSource,
-        /// Makes a copy that changes nothing outside until `cluster activate` or `channel live`. It may run beside the
+        /// Restore a copy that changes no external system until `cluster activate` or `channel live`. It can run beside the
         /// original, as a drill.
         #[arg(long)]
         shadow: bool,
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Lets a copy from `restore --shadow` take the place of its original. Its channels stay in shadow mode.
+    /// Promotes a copy from `restore --shadow` to replace its original. Its channels stay in shadow mode.
     #[command(after_help = "Example:\n  stockraft cluster activate")]
     Activate {
-        /// Skips the check for the original's nodes, because another program answers at one of their addresses.
+        /// Skip the check for the original's nodes, if another program responds at one of their addresses.
         #[arg(long)]
         original_destroyed: bool,
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Has the node follow its machine's clock after a jump or a long downtime. Cluster time cannot go back, so check the
-    /// clock in `cluster status` first.
+    /// Accepts the node's system clock after a jump or a long downtime. Cluster time cannot go back, so check the clock in
+    /// `cluster status` first.
     #[command(after_help = "Example:\n  stockraft cluster confirm-clock")]
     ConfirmClock {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Writes the key that encrypts the credentials of connected channels. No backup has it, so keep it apart from them.
+    /// Exports the key that encrypts channel credentials. Backups do not contain it; store it separately from them.
     #[command(after_help = "Example:\n  stockraft cluster export-key cluster.key")]
     ExportKey {
         /// The file to write, which must be new, or - for standard output.
@@ -211,7 +211,7 @@ pub(super) enum ClusterCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Gives a restored cluster the key of the former one, so that its channels need not be connected again.
+    /// Imports the former cluster's key after a restore, so that its channels need not be reconnected.
     #[command(after_help = "Example:\n  stockraft cluster import-key cluster.key")]
     ImportKey {
         /// A file that `cluster export-key` wrote.
@@ -233,10 +233,10 @@ pub(super) enum ClusterCommand {
         #[command(flatten)]
         source: BackupSource,
     },
-    /// Makes a cluster of this node alone, after the disks of all others were lost.
+    /// Forces a single-node cluster after the disks of all other members were lost.
     #[command(after_help = "Example:\n  stockraft cluster recover --others-destroyed")]
     Recover {
-        /// No other member will ever run with its data again. If one did, the same units would be sold twice.
+        /// Confirm that no other member will ever run with its data again. If one did, stock would be oversold.
         #[arg(long, required = true)]
         others_destroyed: bool,
         #[command(flatten)]
@@ -451,7 +451,7 @@ fn status_rows(status: &ClusterStatus) -> Rows {
     for certificate in &status.certificates {
         let renews = if certificate.renews { ", and renews itself" } else { "" };
         let usual =
-            || format!("{} ends at {}{renews}", certificate.purpose, cell(&certificate.ends_at));
+            || format!("{} expires at {}{renews}", certificate.purpose, cell(&certificate.ends_at));
         rows.push(vec![
             "certificate".into(),
             line(&certificate.fault.clone().unwrap_or_else(usual)),

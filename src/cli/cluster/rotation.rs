@@ -16,7 +16,7 @@ const LOOK: Duration = Duration::from_millis(250);
 
 #[derive(Args)]
 pub(crate) struct RotateArgs {
-    /// Leaves the CA as it is, because you replace its files yourself.
+    /// Leave the CA as it is, because you replace its files yourself.
     #[arg(long)]
     keep_ca: bool,
     /// How long to wait for the members. The rotation continues after that, and the exit code is 1.

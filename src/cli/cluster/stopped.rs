@@ -18,7 +18,7 @@ pub(crate) struct StoppedBackupArgs {
     /// An older backup of this cluster, in place of a damaged history or snapshot. The node's log must reach back to it.
     #[arg(long, value_name = "FILE")]
     base: Option<PathBuf>,
-    /// Leaves out a log entry that crashes the nodes. It can be given several times.
+    /// Skip a log entry that crashes the nodes. May be repeated.
     #[arg(long, value_name = "INDEX")]
     skip: Vec<u64>,
 }

@@ -24,7 +24,7 @@ pub(crate) enum ChangeCommand {
     /// Lists the changes of the last 90 days, newest first.
     #[command(after_help = "Example:\n  stockraft change list --limit 100")]
     List {
-        /// The most changes to show.
+        /// Maximum number of changes to show.
         #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..))]
         limit: u64,
         #[command(flatten)]
@@ -33,17 +33,17 @@ pub(crate) enum ChangeCommand {
     /// Shows one change.
     #[command(after_help = "Example:\n  stockraft change show last")]
     Show {
-        /// Its id, or `last`.
+        /// The id of the change, or `last` for the newest.
         id: String,
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Books the opposite of a change. Sales, shipments and receipts since then stay.
+    /// Reverses a change. Later sales, shipments and receipts are kept.
     #[command(
         after_help = "Example:\n  stockraft change undo last\n  stockraft change undo 4711 --yes"
     )]
     Undo {
-        /// Its id, or `last`.
+        /// The id of the change, or `last` for the newest.
         id: String,
         #[command(flatten)]
         consent: Consent,
@@ -55,10 +55,10 @@ pub(crate) enum ChangeCommand {
 /// Whether a change is made, and whether a person is asked first.
 #[derive(Args, Clone, Copy)]
 pub(crate) struct Consent {
-    /// Show what it would do, and change nothing.
+    /// Show a preview, and change nothing.
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Do not ask.
+    /// Skip the confirmation prompt.
     #[arg(long, short)]
     pub(crate) yes: bool,
 }

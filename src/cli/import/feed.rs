@@ -18,33 +18,33 @@ use model::page::ListPage;
 
 #[derive(Subcommand)]
 pub(crate) enum FeedCommand {
-    /// Sets a feed up, or replaces its settings. Without --url it prints an address to upload to.
+    /// Creates a feed, or replaces its settings. Without --url, it prints an upload URL.
     #[command(
         after_help = "Example:\n  stockraft feed set warehouse --location north --missing zero --every 1h\n  \
         stockraft feed set supplier --url https://supplier.example/stock.csv --columns sku=Item --location supplier"
     )]
     Set(Box<FeedArgs>),
-    /// Lists the feeds.
+    /// Lists the feeds and their status.
     #[command(after_help = "Example:\n  stockraft feed list")]
     List {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Shows one feed.
+    /// Shows a feed's status and settings.
     #[command(after_help = "Example:\n  stockraft feed show warehouse")]
     Show(NamedFeed),
-    /// Takes a file as if the feed had sent it, or fetches its URL now.
+    /// Runs a feed now, from a local file or from its URL.
     #[command(after_help = "Example:\n  stockraft feed run warehouse levels.csv --dry-run")]
     Run {
         #[command(flatten)]
         feed: NamedFeed,
         /// The file, for a feed without a URL.
         file: Option<PathBuf>,
-        /// Show what it would do, and change nothing.
+        /// Show a preview, and change nothing.
         #[arg(long)]
         dry_run: bool,
     },
-    /// Shows the file that is held, and books it.
+    /// Previews and applies the file that is held for review.
     #[command(after_help = "Example:\n  stockraft feed accept warehouse")]
     Accept {
         #[command(flatten)]
@@ -52,7 +52,7 @@ pub(crate) enum FeedCommand {
         #[command(flatten)]
         consent: Consent,
     },
-    /// Drops the file that is held.
+    /// Discards the file that is held for review.
     #[command(after_help = "Example:\n  stockraft feed reject warehouse")]
     Reject(NamedFeed),
     /// Removes a feed. Its levels stay as they are.
@@ -76,19 +76,19 @@ pub(crate) struct FeedArgs {
     /// The URL to fetch, with user:password@ before the host if it needs that.
     #[arg(long)]
     url: Option<String>,
-    /// The time between two files; 1h for a URL if not given. An upload that is twice as late is a fault.
+    /// The interval between files. Defaults to 1h for a URL. After twice this interval, the feed is late.
     #[arg(long, value_parser = humantime::parse_duration)]
     every: Option<Duration>,
-    /// What becomes of a level at the feed's locations that a file lacks.
+    /// How to handle levels at the feed's locations that are missing from a file.
     #[arg(long, value_parser = one_of::<MissingLevels>(), default_value = "keep")]
     missing: OpenEnum<MissingLevels>,
-    /// Create the SKUs that are unknown. Otherwise their rows are left out.
+    /// Create unknown SKUs instead of skipping their rows.
     #[arg(long)]
     new_skus: bool,
-    /// Book a file however much it changes. Otherwise a large change waits for a person.
+    /// Apply every file, instead of holding large changes for review.
     #[arg(long)]
     never_hold: bool,
-    /// Replace the address to upload to.
+    /// Rotate the upload URL.
     #[arg(long)]
     new_secret: bool,
     /// Follow redirects to other servers in the node's own network.
@@ -203,7 +203,7 @@ pub(crate) async fn run(command: FeedCommand) -> Result<(), CommandError> {
         FeedCommand::Accept { feed: NamedFeed { name, target }, consent } => {
             let mut result = ask_patiently(&target, post(&name, "accept", true), PATIENCE).await?;
             if !consent.dry_run {
-                consent.require(&outcome(&result), "Book it?")?;
+                consent.require(&outcome(&result), "Apply it?")?;
                 result = ask_patiently(&target, post(&name, "accept", false), PATIENCE).await?;
             }
             report(&target, &result);

@@ -41,7 +41,8 @@ const FRESH: Duration = Duration::from_secs(2);
 /// How a file is read.
 #[derive(Args)]
 pub(super) struct FileArgs {
-    /// The columns of fields that have no usual heading, as in sku=Item,location=Store. With nothing after =, a field has no column.
+    /// Map fields to columns with non-standard headings, as in sku=Item,location=Store. An empty value leaves a field
+    /// unmapped.
     #[arg(long)]
     columns: Option<String>,
     /// The sheet of a workbook that has several tables.
@@ -50,7 +51,7 @@ pub(super) struct FileArgs {
     /// The encoding of a text that is not UTF-8, UTF-16 or Windows-1252, such as windows-1250.
     #[arg(long)]
     encoding: Option<String>,
-    /// The zone of times that name none, such as Europe/Berlin or +01:00; this machine's if not given.
+    /// The time zone for times without one, such as Europe/Berlin or +01:00. Defaults to this machine's.
     #[arg(long, allow_hyphen_values = true)]
     time_zone: Option<String>,
 }
@@ -58,25 +59,25 @@ pub(super) struct FileArgs {
 /// Where the stock of a file lies.
 #[derive(Args)]
 pub(super) struct LocationArgs {
-    /// The location, for rows that name none; the first configured one if not given.
+    /// The location for rows without one. Defaults to the first configured location.
     #[arg(long)]
     pub(super) location: Option<String>,
-    /// The ledger's names of a file's locations, as in WH/Stock=main,Shop=outlet. With nothing after =, the rows are left out.
+    /// Map the file's locations to the ledger's, as in WH/Stock=main,Shop=outlet. An empty value skips those rows.
     #[arg(long)]
     locations: Option<String>,
 }
 
 #[derive(Args)]
 pub(super) struct Import {
-    /// The file: CSV, TSV, xlsx, xls, ods, or a JSON object a line. It has levels or movements, or is a shop's export.
+    /// A file of levels or movements, or a shop's export: CSV, TSV, xlsx, xls, ods or JSON Lines.
     file: PathBuf,
-    /// When the levels were taken. Later movements come on top, and earlier ones are not taken off again.
+    /// When the stock was counted. Later movements are applied on top, and earlier ones are not deducted again.
     #[arg(long)]
     counted_at: Option<String>,
     /// Import the valid rows of a file that also has invalid ones.
     #[arg(long)]
     skip_bad: bool,
-    /// Also take a scanner's list: no header, and in each line a SKU or a barcode, with a quantity or for one unit.
+    /// Also accept a scanner's list: no header, and one SKU or barcode per line, with an optional quantity (default 1).
     #[arg(long)]
     list: bool,
     #[command(flatten)]
@@ -91,9 +92,9 @@ pub(super) struct Import {
 
 #[derive(Args)]
 pub(super) struct Mapping {
-    /// The file, in any form that `stock import` reads. Nothing is mapped if any row is invalid.
+    /// The file, in any format that `stock import` reads. Nothing is mapped if any row is invalid.
     file: PathBuf,
-    /// The channel of rows that name none.
+    /// The channel for rows without one.
     #[arg(long)]
     channel: Option<String>,
     #[command(flatten)]
@@ -106,7 +107,7 @@ pub(super) struct Mapping {
 
 #[derive(Args)]
 pub(super) struct SkuFile {
-    /// The file, in any form that `stock import` reads.
+    /// The file, in any format that `stock import` reads.
     file: PathBuf,
     #[command(flatten)]
     reading: FileArgs,
@@ -123,22 +124,22 @@ pub(super) struct ReceiptArgs {
     /// A file with the units of each SKU that are expected, that have arrived so far, or both.
     #[arg(long, requires = "reference", conflicts_with_all = ["sku", "quantity", "id", "reason"])]
     pub(super) file: Option<PathBuf>,
-    /// The name of a part delivery, whose file has only its own units.
+    /// The name of a partial receipt. Its file has only the units of that shipment.
     #[arg(long)]
     delivery: Option<String>,
-    /// Take back the lines that the last file had and this one lacks.
+    /// Reverse the lines of the previous file that are missing from this one.
     #[arg(long)]
     replace: bool,
-    /// Create the SKUs of the file that are unknown.
+    /// Create unknown SKUs.
     #[arg(long)]
     new_skus: bool,
-    /// Also take a scanner's list: no header, and in each line a SKU or a barcode, with a quantity or for one unit.
+    /// Also accept a scanner's list: no header, and one SKU or barcode per line, with an optional quantity (default 1).
     #[arg(long, num_args = 0..=1, default_missing_value = "arrived", value_parser = one_of::<ReceiptUnits>())]
     list: Option<OpenEnum<ReceiptUnits>>,
     /// The supplier of this purchase order.
     #[arg(long)]
     supplier: Option<String>,
-    /// The day on which they are due, such as 2027-01-31.
+    /// The expected arrival date, such as 2027-01-31.
     #[arg(long)]
     due: Option<String>,
 }

@@ -30,7 +30,7 @@ pub(super) struct SimulateArgs {
     /// The kind of marketplace.
     #[arg(long, value_enum)]
     kind: SimulatedKind,
-    /// The channel's name; by default that of the kind.
+    /// The channel's name. Defaults to that of the kind.
     #[arg(long)]
     name: Option<String>,
     /// The address of its API; port 0 takes a free one.
@@ -39,13 +39,13 @@ pub(super) struct SimulateArgs {
     /// URL of a node's webhooks, without the channel's name. With several, a retry goes to the next.
     #[arg(long = "target", value_name = "URL", default_value = "http://127.0.0.1:8080/webhooks/")]
     targets: Vec<String>,
-    /// Sends webhooks only to the subscriptions that a node makes, as a real shop does.
+    /// Send webhooks only to the subscriptions that a node makes, as a real shop does.
     #[arg(long)]
     no_target: bool,
-    /// Gives the catalogue the flaws of a real one, and the shop some open and shipped orders from before.
+    /// Give the catalogue the flaws of a real one, and the shop some open and shipped orders from before.
     #[arg(long)]
     untidy: bool,
-    /// A right that the credentials lack, by the marketplace's name of it. May be repeated.
+    /// A scope that the credentials lack, by the marketplace's name for it. May be repeated.
     #[arg(long, value_name = "RIGHT")]
     lacks: Vec<String>,
     /// Each use of the refresh token replaces it (Shopify, Amazon, eBay).
@@ -58,40 +58,40 @@ pub(super) struct SimulateArgs {
     /// product that the variation belongs to).
     #[arg(long, value_name = "FILE|N", default_value = "10")]
     items: String,
-    /// The opening quantity of each SKU without one in the file. By default 100 in a generic or untidy shop, and 0 in
+    /// The opening quantity of each SKU without one in the file. Defaults to 100 in a generic or untidy shop, and 0 in
     /// others until a node sets a quantity.
     #[arg(long)]
     quantity: Option<i64>,
-    /// Another place that has each SKU too, such as a shop beside the warehouse. May be repeated. Locations of Shopify
-    /// and Odoo are numbers. The stock at a place is called SKU@ID. Amazon then sells only from these places.
+    /// An additional channel location that stocks each SKU, such as a retail store. May be repeated. Shopify and Odoo
+    /// locations are numbers. Stock there is named SKU@ID. Amazon then sells only from these locations.
     #[arg(long = "place", value_name = "ID")]
     places: Vec<String>,
-    /// Orders a second, on average.
+    /// Average orders per second.
     #[arg(long, value_name = "N", default_value_t = 0.0)]
     orders_per_second: f64,
-    /// Writes the listings to this file instead of printing them.
+    /// Write the listings to this file instead of printing them.
     #[arg(long, value_name = "FILE")]
     listings: Option<PathBuf>,
-    /// The probability of a fault, between 0 and 1: `--fault row-error=0.1`. `help` lists the faults.
+    /// Inject a fault with a probability between 0 and 1: `--fault row-error=0.1`. `help` lists the faults.
     #[arg(long = "fault", value_name = "NAME=CHANCE")]
     faults: Vec<String>,
     /// The outage of its API at the start: slow=MS, error=STATUS, limit=SECONDS, timeout, drop or down.
     #[arg(long)]
     outage: Option<String>,
-    /// Webhooks wait for a queue that runs once in so many seconds. WooCommerce's runs once in 60 by default.
+    /// Queue webhooks, and send them at this interval in seconds. A real WooCommerce defaults to 60.
     #[expect(clippy::doc_markdown, reason = "it is a help text")]
     #[arg(long, value_name = "SECONDS", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=DAY_S))]
     webhook_queue: u64,
-    /// For so many seconds after a quantity is set, Amazon and Walmart still report the old one.
+    /// Seconds for which Amazon and Walmart still report the old quantity after an update.
     #[arg(long, value_name = "SECONDS", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=DAY_S))]
     reading_lag: u64,
     /// eBay refuses to raise a listing above this quantity.
     #[arg(long, value_name = "UNITS")]
     selling_limit: Option<u32>,
-    /// Another program sets every quantity to 0, once in so many seconds.
+    /// Simulate another program that sets every quantity to 0 at this interval in seconds.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=DAY_S))]
     second_writer: Option<u64>,
-    /// Most calls a second that its API answers.
+    /// The rate limit of its API, in calls per second.
     #[arg(long, value_name = "N")]
     calls_per_second: Option<u32>,
     /// The release of Odoo. 15 to 18 have JSON-RPC, and 19 and later have JSON-2.
@@ -215,7 +215,7 @@ fn introduce(options: &SimulateArgs, running: &Running) -> Result<(), String> {
         )),
     }
     if std::io::stdin().is_terminal() {
-        say(&format!("# Ctrl-C ends it. It can be told: {}", orders::ALL));
+        say(&format!("# Ctrl-C ends it. Commands on standard input: {}", orders::ALL));
     }
     Ok(())
 }

@@ -23,7 +23,7 @@ pub(crate) struct Export {
     /// The data to export.
     #[arg(long, value_enum, default_value_t = ExportedData::Levels)]
     what: ExportedData,
-    /// The format; by the file's name if not given.
+    /// The file format. Defaults to the file's extension.
     #[arg(long, value_enum)]
     format: Option<ExportedFormat>,
     #[command(flatten)]
@@ -40,7 +40,7 @@ enum ExportedData {
 
 #[derive(Clone, Copy, ValueEnum)]
 pub(crate) enum ExportedFormat {
-    /// One JSON object a line.
+    /// One JSON object per line.
     Jsonl,
     /// RFC 4180, with a header. A text that a spreadsheet would change has an apostrophe before it.
     Csv,

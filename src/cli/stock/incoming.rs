@@ -10,7 +10,7 @@ use model::changes::{ArrivalQuery, Imported, IncomingGoods};
 
 #[derive(Args)]
 pub(crate) struct IncomingArgs {
-    /// Receive all that is on its way under this reference. `stockraft change undo` takes that back.
+    /// Receive all incoming stock with this reference. `stockraft change undo` reverses it.
     #[arg(long, value_name = "REFERENCE")]
     arrived: Option<String>,
     /// Receive only the goods for this location.

@@ -31,7 +31,7 @@ use model::stock::{
 
 #[derive(Subcommand)]
 pub(super) enum StockCommand {
-    /// Shows one SKU.
+    /// Shows the stock levels of one SKU.
     #[command(after_help = "Example:\n  stockraft stock get MUG-01 --at 2026-11-20T10:00:00+01:00")]
     Get {
         /// The SKU.
@@ -48,12 +48,12 @@ pub(super) enum StockCommand {
         stockraft stock list --search 'blue mug' --sort days --limit 20"
     )]
     List(StockFilterArgs),
-    /// Shows the movements of a SKU, newest first.
+    /// Shows a SKU's movements, newest first, with who recorded each, its reference and its reason.
     #[command(after_help = "Example:\n  stockraft stock movements MUG-01 --limit 500")]
     Movements {
         /// The SKU.
         sku: String,
-        /// The most movements to show.
+        /// Maximum number of movements to show.
         #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
         limit: u64,
         #[command(flatten)]
@@ -67,7 +67,7 @@ pub(super) enum StockCommand {
         /// The number of days, today included.
         #[arg(long, default_value_t = 30)]
         days: u32,
-        /// The zone in which days begin, such as Europe/Berlin; this computer's if not given.
+        /// The time zone for day boundaries, such as Europe/Berlin. Defaults to this machine's.
         #[arg(long, allow_hyphen_values = true)]
         time_zone: Option<String>,
         #[command(flatten)]
@@ -77,16 +77,16 @@ pub(super) enum StockCommand {
     #[command(after_help = "Example:\n  stockraft stock reorder --limit 10\n  \
         stockraft stock reorder --days 60 --export po.csv")]
     Reorder(reorder::ReorderArgs),
-    /// Lists the locations, and sets whose stock one has: your own, a supplier's, or goods that are not for sale.
+    /// Lists the locations, or sets the kind of one: your own stock, a supplier's, or not for sale.
     #[command(
         after_help = "Example:\n  stockraft stock locations\n  stockraft stock locations damaged --kind not_for_sale"
     )]
     Locations(locations::LocationsArgs),
-    /// Books received goods: of one SKU, which is created if it is new, or those of a file.
+    /// Records received goods, from a file or for one SKU, which is created if it is new.
     #[command(after_help = "Example:\n  stockraft stock receive MUG-01 100 --reference PO-7\n  \
         stockraft stock receive --file po.csv --reference PO-101\n\nsku,expected,arrived\nMUG-01,24,24\nTEE-M,50,20")]
     Receive(Box<ReceiveArgs>),
-    /// Shows what is expected and has arrived of a purchase order that was received from files.
+    /// Shows the expected and received units of a purchase order that was imported from files.
     #[command(after_help = "Example:\n  stockraft stock receipt PO-101")]
     Receipt {
         /// The purchase order. Without one, those of the last 90 days are listed.
@@ -94,7 +94,7 @@ pub(super) enum StockCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Lists the purchase orders and transfers that are on their way, or receives all goods of one.
+    /// Lists incoming purchase orders and transfers, or receives one in full.
     #[command(
         after_help = "Example:\n  stockraft stock incoming\n  stockraft stock incoming --arrived PO-101"
     )]
@@ -105,7 +105,7 @@ pub(super) enum StockCommand {
         allow_negative_numbers = true
     )]
     Adjust(StockChangeArgs),
-    /// Sends units to another location. They are on their way until you receive them there with the same reference.
+    /// Transfers units to another location. They are in transit until you receive them there with the same reference.
     #[command(
         after_help = "Example:\n  stockraft stock transfer MUG-01 20 --to outlet --reference T-9\n  \
                       stockraft stock receive MUG-01 20 --location outlet --reference T-9"
@@ -117,25 +117,25 @@ pub(super) enum StockCommand {
         #[arg(long)]
         to: String,
     },
-    /// Sets the stock on hand to a counted quantity. Refused if anything was shipped, received or corrected there
-    /// since.
+    /// Sets the stock on hand to a counted quantity, and lists the open orders there. Fails if the stock on hand has
+    /// changed since --as-of.
     #[command(
         after_help = "Example:\n  stockraft stock count MUG-01 97 --location outlet --as-of 4711"
     )]
     Count {
         #[command(flatten)]
         change: StockChangeArgs,
-        /// The log index (`as_of`) of the reading at which you counted; the newest if not given.
+        /// The log index (`as_of`) of the stock level that you counted against. Defaults to the newest.
         #[arg(long)]
         as_of: Option<u64>,
     },
-    /// Lists units that were sold and are not there, and the orders that wait for them.
+    /// Lists oversold units, and the orders that wait for them.
     #[command(after_help = "Example:\n  stockraft stock shortfalls")]
     Shortfalls {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Lists the orders that were sold ahead of stock, in the sequence in which receipts serve them.
+    /// Lists pre-orders, in the order in which receipts will fill them.
     #[command(after_help = "Example:\n  stockraft stock preorders")]
     Preorders {
         #[command(flatten)]
@@ -148,7 +148,7 @@ pub(super) enum StockCommand {
         channel: String,
         /// The SKU.
         sku: String,
-        /// The channel's own id, if the SKU has several listings there; the first one if not given.
+        /// The channel's own id, if the SKU has several listings there. Defaults to the first one.
         #[arg(long)]
         listing: Option<String>,
         #[command(flatten)]
@@ -166,7 +166,7 @@ pub(super) enum StockCommand {
 
 #[derive(Args)]
 pub(super) struct StockFilterArgs {
-    /// SKUs that match: * stands for any characters, ? for one.
+    /// SKUs that match this pattern: * matches any characters, and ? matches one.
     #[arg(long)]
     sku: Option<String>,
     /// SKUs that have stock at this location, had some, or expect some.
@@ -175,22 +175,22 @@ pub(super) struct StockFilterArgs {
     /// SKUs with fewer available units than this, at the location if one is given.
     #[arg(long, allow_negative_numbers = true)]
     below: Option<i64>,
-    /// SKUs of which more was sold than is there.
+    /// Oversold SKUs.
     #[arg(long)]
     shortfall: bool,
-    /// SKUs of which nothing or little is available, that were oversold, or that have no listing and are in no kit.
+    /// Only SKUs that are sold out, low on stock, oversold, or without a listing and in no bundle.
     #[arg(long, value_parser = one_of::<StockCondition>())]
     only: Option<OpenEnum<StockCondition>>,
     /// Words that must all be in the SKU, its name or its barcode, in any letter case.
     #[arg(long)]
     search: Option<String>,
-    /// The order: by SKU, name, available units, sales a day, or days of stock left. With -, the highest comes first.
+    /// Sort by SKU, name, available units, daily sales, or days of stock left. A leading - sorts in descending order.
     #[arg(long, allow_hyphen_values = true, value_parser = ["sku", "-sku", "name", "-name", "quantity", "-quantity", "sales", "-sales", "days", "-days"])]
     sort: Option<String>,
-    /// Archived SKUs too.
+    /// Include archived SKUs.
     #[arg(long)]
     archived: bool,
-    /// The most SKUs to show; all if not given.
+    /// Maximum number of SKUs to show. Defaults to all.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
     #[command(flatten)]
@@ -203,10 +203,10 @@ pub(super) struct StockChangeArgs {
     sku: String,
     /// Whole units.
     quantity: i64,
-    /// The location; the first configured one if not given.
+    /// The location. Defaults to the first configured one.
     #[arg(long)]
     location: Option<String>,
-    /// Your own id. The same id is booked only once. Random if not given.
+    /// An idempotency key: the same id is recorded only once. Defaults to a random one.
     #[arg(long)]
     id: Option<String>,
     /// Your reference, such as a purchase order.
@@ -227,7 +227,7 @@ pub(super) struct ReceiveArgs {
     /// Whole units.
     #[arg(required_unless_present = "file")]
     quantity: Option<i64>,
-    /// Your own id. The same id is booked only once. Random if not given.
+    /// An idempotency key: the same id is recorded only once. Defaults to a random one.
     #[arg(long)]
     id: Option<String>,
     /// Your reference, such as a purchase order.
@@ -301,7 +301,7 @@ async fn by_day(
     show(target, &answer, |answer| table!(&answer.days, [day, on_hand, available, sold]));
     if !answer.complete {
         say_error(
-            "earlier days are missing, because too much was booked since: see `stock export`",
+            "earlier days are missing, because too much was recorded since: see `stock export`",
         );
     }
     Ok(())
@@ -451,7 +451,7 @@ async fn book(target: &NodeAddress, movement: MovementInput) -> Result<(), Comma
     let Some(MovementResult { outcome, why, open_orders, warning, .. }) = answer.results.first()
     else {
         let why =
-            format!("the node's answer has no result: send the movement again with --id {id}");
+            format!("the node's response has no result: send the movement again with --id {id}");
         return Err(CommandError::Operation(why));
     };
     let orders = open_orders.iter().flat_map(|open| {

@@ -16,14 +16,14 @@ pub(crate) struct ReorderArgs {
     /// The days that the stock must last, from now.
     #[arg(long, default_value_t = DAYS_DEFAULT)]
     days: u32,
-    /// The most SKUs to show; all if not given.
+    /// Maximum number of SKUs to show. Defaults to all.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
     /// Write the SKUs that must be ordered to this file (csv or xlsx), or - for standard output. `stock receive --file`
     /// reads it as a purchase order.
     #[arg(long, value_name = "FILE", conflicts_with = "limit")]
     export: Option<PathBuf>,
-    /// The zone in which days begin, such as Europe/Berlin; this computer's if not given.
+    /// The time zone for day boundaries, such as Europe/Berlin. Defaults to this machine's.
     #[arg(long, allow_hyphen_values = true)]
     time_zone: Option<String>,
     #[command(flatten)]

@@ -12,7 +12,7 @@ use model::reservations::{
 
 #[derive(Subcommand)]
 pub(crate) enum ReservationCommand {
-    /// Holds units, all or none.
+    /// Reserves all the given units, or none.
     #[command(
         after_help = "Example:\n  stockraft reservation create MUG-01=2 TEE-M=1 --ttl 15m --reference cart-7"
     )]
@@ -20,10 +20,10 @@ pub(crate) enum ReservationCommand {
         /// SKUs and units.
         #[arg(required = true, value_name = "SKU=UNITS", value_parser = line)]
         lines: Vec<UnitsOfSku>,
-        /// How long to hold the units. Then they are released.
+        /// The time until the reservation expires.
         #[arg(long, default_value = "15m", value_parser = humantime::parse_duration)]
         ttl: std::time::Duration,
-        /// The location; the first one that has enough if not given.
+        /// The location. Defaults to the first one that has enough.
         #[arg(long)]
         location: Option<String>,
         /// The channel that the units are for.
@@ -56,7 +56,7 @@ pub(crate) enum ReservationCommand {
     Confirm {
         /// Its id.
         id: String,
-        /// SKUs and units; all that is held if not given.
+        /// SKUs and units. Defaults to all that is held.
         #[arg(value_name = "SKU=UNITS", value_parser = line)]
         lines: Vec<UnitsOfSku>,
         /// Your reference for the sale.

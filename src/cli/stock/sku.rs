@@ -15,7 +15,7 @@ pub(crate) enum SkuCommand {
     /// Shows the name, the barcode, the picture and the former names of a SKU.
     #[command(after_help = "Example:\n  stockraft sku show MUG-01")]
     Show(OneSku),
-    /// Sets the name, the barcode or the picture of a SKU, or says that it has no stock. A new SKU is created.
+    /// Sets a SKU's name, barcode or picture, or whether its stock is tracked. Creates the SKU if it is new.
     #[command(
         after_help = "Example:\n  stockraft sku set MUG-01 --name 'Mug, blue' --barcode 4006381333931\n  \
         stockraft sku set EBOOK --no-stock"
@@ -25,7 +25,7 @@ pub(crate) enum SkuCommand {
     #[command(after_help = "Example:\n  stockraft sku import skus.csv --dry-run\n\n\
         sku,name,barcode,picture\nMUG-01,Blue mug,4006381333931,https://example.com/mug.jpg")]
     Import(SkuFile),
-    /// Renames a SKU. Its stock, orders, kits, listings and history follow, and the old name goes on working.
+    /// Renames a SKU. Its stock, orders, bundles, listings and history follow, and the old name keeps working.
     #[command(after_help = "Example:\n  stockraft sku rename MUG-01 MUG-BLUE")]
     Rename {
         #[command(flatten)]
@@ -41,7 +41,7 @@ pub(crate) enum SkuCommand {
         /// The SKU that stays.
         into: String,
     },
-    /// Hides a SKU from lists, and lowers its listings to 0. Its sales are still booked.
+    /// Hides a SKU from lists, and lowers its listings to 0. Its sales are still recorded.
     #[command(after_help = "Example:\n  stockraft sku archive MUG-01")]
     Archive(OneSku),
     /// Lists and offers an archived SKU again.
@@ -51,13 +51,13 @@ pub(crate) enum SkuCommand {
 
 #[derive(Subcommand)]
 pub(crate) enum KitCommand {
-    /// Lists the kits, with a row for each component.
+    /// Lists the bundles, with a row for each component.
     #[command(after_help = "Example:\n  stockraft kit list")]
     List {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Sets all components of a kit. A new SKU is created. Earlier sales keep the components of their time.
+    /// Sets all components of a bundle, and creates its SKU if it is new. Earlier sales keep their original components.
     #[command(after_help = "Example:\n  stockraft kit set TEA-SET MUG-01=2 POT")]
     Set {
         #[command(flatten)]
@@ -66,10 +66,10 @@ pub(crate) enum KitCommand {
         #[arg(required = true)]
         components: Vec<String>,
     },
-    /// Makes a kit an ordinary SKU, with no units. Its listings go to 0.
+    /// Makes a bundle an ordinary SKU, with no units. Its listings go to 0.
     #[command(after_help = "Example:\n  stockraft kit remove TEA-SET")]
     Remove(OneSku),
-    /// Sets the components of the kits in a file. Nothing is set if any row is invalid.
+    /// Sets the components of the bundles in a file. Nothing is set if any row is invalid.
     #[command(after_help = "Example:\n  stockraft kit import kits.csv --dry-run\n\n\
         kit,component,quantity\nTEA-SET,MUG-01,2\nTEA-SET,POT,1")]
     Import(SkuFile),
@@ -94,13 +94,13 @@ pub(crate) struct SkuChanges {
     /// Its barcode: a GTIN, EAN, UPC or ISBN.
     #[arg(long, group = "change")]
     barcode: Option<String>,
-    /// The address of its picture.
+    /// The URL of its picture.
     #[arg(long, group = "change")]
     picture: Option<String>,
-    /// It has no stock, as a service or a download: its sales book nothing, and nothing is pushed to its listings.
+    /// Do not track stock, as for a service or a download: sales record no movements, and its listings are not updated.
     #[arg(long, group = "change", conflicts_with = "stock")]
     no_stock: bool,
-    /// It has stock.
+    /// Track its stock.
     #[arg(long, group = "change")]
     stock: bool,
 }

@@ -77,7 +77,8 @@ pub(super) fn flags(program: &Path, words: &[&str]) -> BTreeSet<String> {
     let usage = help.lines().find(|line| line.starts_with("Usage:")).unwrap();
     let needed = usage.split(' ').filter(|word| word.starts_with("--"));
     lines.extend(needed.map(|flag| format!("{command}{NEEDS}{flag}")));
-    for entry in entries(&help, "Commands:", 2) {
+    let headings = help.lines().filter(|line| *line == "Commands:" || line.ends_with(" commands:"));
+    for entry in headings.flat_map(|heading| entries(&help, heading, 2)) {
         let name = entry.split(' ').next().unwrap();
         if name != "help" {
             lines.extend(flags(program, &[words, &[name]].concat()));

@@ -45,44 +45,47 @@ pub(crate) struct ConnectArgs {
     /// Its kind: shopify, woocommerce, amazon, ebay, walmart, odoo or generic.
     #[arg(long, value_parser = |name: &str| ChannelKind::parse(name).map(|kind| kind.name().to_owned()))]
     kind: Option<String>,
-    /// A key of its API, such as base_url=https://shop.example. Write a credential as env:NAME or file:PATH.
+    /// An API setting, such as base_url=https://shop.example. Pass a credential as env:NAME or file:PATH.
     #[expect(clippy::doc_markdown, reason = "it is a help text")]
     #[arg(long, value_name = "KEY=VALUE")]
     api: Vec<String>,
     /// Any other key of a channel in a config file, such as location=north or poll.reach=14d. An empty value removes it.
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
-    /// The public address of the nodes. Without one, polls find the sales.
+    /// The public URL of the nodes, for webhooks. Without one, sales are found by polling.
     #[arg(long, value_name = "URL")]
     webhook_url: Option<String>,
-    /// The location of another place of the channel, such as a shop beside the warehouse. Name a place again for a sum.
+    /// Map an additional channel location, such as a retail store, to a stock location. Repeat a channel location to show a
+    /// sum.
     #[arg(long, value_name = "ID=LOCATION")]
     place: Vec<String>,
-    /// The locations whose sum it shows, such as main,north. An order takes the first one that can ship all of it.
+    /// The locations whose total stock the channel shows, such as main,north. An order uses the first one that can ship all
+    /// of it.
     #[arg(long, value_name = "LOCATIONS")]
     sells_from: Option<String>,
-    /// The treatment of quantities that are changed in its admin: recorded as movements, held for a decision, or set back.
+    /// How to handle quantities edited in the shop's admin: record them as movements, hold them for review, or overwrite
+    /// them.
     #[arg(long, value_parser = one_of::<EditTreatment>())]
     edits: Option<OpenEnum<EditTreatment>>,
-    /// How far its listings link themselves. By default they create their SKUs.
+    /// The automatic linking mode. By default, listings create their SKUs.
     #[arg(long, value_parser = one_of::<Linking>())]
     linking: Option<OpenEnum<Linking>>,
     /// The opening count: the shop's quantities, the ledger's, or the shop's for SKUs that were never counted.
     #[arg(long, value_parser = one_of::<OpeningSource>())]
     opening: Option<OpenEnum<OpeningSource>>,
-    /// Go live at the end: from then on the shop is told the ledger's quantities.
+    /// Go live after connecting, so that the shop is updated with the ledger's quantities.
     #[arg(long)]
     live: bool,
-    /// Get the credentials by the seller's consent in a browser, also without a terminal.
+    /// Get the credentials by authorising the app in a browser, even without a terminal.
     #[arg(long)]
     consent: bool,
-    /// Only print the address and the token for the service's check of the public address, which enables a new eBay keyset.
+    /// Only print the URL and the verification token for the endpoint challenge, which activates a new eBay keyset.
     #[arg(long, conflicts_with_all = ["consent", "live", "opening", "renew"])]
     challenge: bool,
-    /// Ask for new credentials of a connected channel.
+    /// Replace the credentials of a connected channel.
     #[arg(long)]
     renew: bool,
-    /// Do not ask.
+    /// Skip the confirmation prompt.
     #[arg(long, short)]
     yes: bool,
     #[command(flatten)]

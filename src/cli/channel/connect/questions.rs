@@ -278,7 +278,7 @@ async fn consent(
     ));
     if guide.consent.as_deref() == Some("pasted") {
         loop {
-            let address = answer("Address at which the browser ends", false)?;
+            let address = answer("URL that the browser was redirected to", false)?;
             let call = ApiCall::put(&path).body(&PastedConsent { address });
             match client(target)?.patient(PATIENCE).fetch::<Answer<ConsentState>>(&call).await {
                 Err(ClientError::Refused {

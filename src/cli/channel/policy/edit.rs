@@ -15,25 +15,25 @@ const NONE: &str = "none";
 #[derive(Args, Default)]
 #[group(id = "settings", conflicts_with = "file")]
 pub(in crate::cli) struct PolicyEdit {
-    /// The SKUs: * stands for any characters, ? for one. All if not given.
+    /// A SKU pattern: * matches any characters, and ? matches one. Defaults to all SKUs.
     #[arg(long, value_name = "PATTERN")]
     sku: Option<String>,
-    /// The channel whose buffer, min, max, end-at, preorders or weight is meant. All if not given.
+    /// The channel that buffer, min, max, end-at, preorders or weight applies to. Defaults to all.
     #[arg(long)]
     channel: Option<String>,
-    /// Units that are kept back: a number, a part of the share (5%), auto, or none.
+    /// Safety stock: a number of units, a percentage of the share (5%), auto, or none.
     #[arg(long, visible_alias = "keep-back")]
     buffer: Option<String>,
-    /// Units that are shown at least, as long as there are as many; or none.
+    /// The minimum quantity to show while that many units are available, or none.
     #[arg(long)]
     min: Option<String>,
-    /// Units that are shown at most; or none.
+    /// The maximum quantity to show, or none.
     #[arg(long)]
     max: Option<String>,
-    /// With so many units or fewer, 0 is shown; or none.
+    /// The quantity at or below which 0 is shown, or none.
     #[arg(long)]
     end_at: Option<String>,
-    /// Units that are sold ahead of stock: incoming, a part of the incoming ones (50%), a fixed number, or none.
+    /// Units to offer for pre-order: incoming, a percentage of incoming stock (50%), a fixed number, or none.
     #[arg(long)]
     preorders: Option<String>,
     /// Whether each channel shows all available units, or its share.
@@ -42,19 +42,19 @@ pub(in crate::cli) struct PolicyEdit {
     /// For split: a number with --channel. Without: velocity for shares by sales, or none for equal shares.
     #[arg(long)]
     weight: Option<String>,
-    /// For velocity: the time after which a sale weighs half as much (7d); or none.
+    /// For velocity: the time after which a sale weighs half as much (7d), or none.
     #[arg(long)]
     half_life: Option<String>,
-    /// For velocity: the smallest share (5%); or none.
+    /// For velocity: the smallest share (5%), or none.
     #[arg(long)]
     floor: Option<String>,
-    /// For velocity: the largest share (60%); or none.
+    /// For velocity: the largest share (60%), or none.
     #[arg(long)]
     cap: Option<String>,
-    /// How likely an auto buffer may be too small (0.1%); or none.
+    /// The accepted probability that automatic safety stock is too small (0.1%), or none.
     #[arg(long)]
     risk: Option<String>,
-    /// Below this part of its target a share gets units from the others (25%); or none.
+    /// The percentage of its target below which a share is rebalanced (25%), or none.
     #[arg(long)]
     low_share: Option<String>,
 }

@@ -10,7 +10,7 @@ pub(super) fn table(policies: &[Policy]) -> Rows {
     let mut rows = vec![headings(&[
         "skus",
         "stock",
-        "kept back",
+        "safety stock",
         "shows at least",
         "shows at most",
         "shows 0 up to",

@@ -22,7 +22,7 @@ use model::channels::ChannelDetails;
 
 #[derive(Subcommand)]
 pub(crate) enum PolicyCommand {
-    /// Lists the allocation policies. The first one that matches a SKU counts.
+    /// Lists the allocation policies. The first one that matches a SKU applies.
     #[command(after_help = "Example:\n  stockraft policy list")]
     List {
         #[command(flatten)]

@@ -205,7 +205,7 @@ pub(super) fn config(node: &NewNode, grant: &NodeGrant) -> String {
             toml::Value::from(node.domains.clone())
         );
     } else if grant.authority.is_some() {
-        config.push_str("# Shops need a certificate of a public authority: acme = { domains = [\"hooks.example.net\"] }\n[public_tls]\n\n");
+        config.push_str("# Shops need a certificate from a public CA: acme = { domains = [\"hooks.example.net\"] }\n[public_tls]\n\n");
     }
     config.push_str("[admin]\ntokens = [\n");
     for GrantedToken { name, secret, scopes } in &grant.tokens {

@@ -33,20 +33,20 @@ const LOOK: Duration = Duration::from_millis(250);
 /// The settings of a new node.
 #[derive(Args)]
 struct NewNode {
-    /// A name for where the node runs.
+    /// A name for the node's region.
     #[arg(long)]
     region: String,
     /// The DNS name or the address at which the other nodes and people reach this machine.
     #[arg(long, value_parser = host)]
     host: String,
-    /// A DNS name that leads shops to this machine's port 443. The node gets a certificate for it from Let's Encrypt,
-    /// whose terms you accept by this.
+    /// A DNS name at which shops reach this machine on port 443. The node gets a certificate for it from Let's Encrypt,
+    /// whose terms you thereby accept.
     #[arg(long = "domain", value_name = "NAME")]
     domains: Vec<String>,
-    /// The address to listen on. By default all, or loopback if the host is.
+    /// The address to listen on. Defaults to all, or loopback if the host is.
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<IpAddr>,
-    /// The port for webhooks. By default 8080, or 443 with a domain.
+    /// The port for webhooks. Defaults to 8080, or 443 with a domain.
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     public_port: Option<u16>,
     /// The port of the API and the console.
@@ -61,7 +61,7 @@ struct NewNode {
     /// The node's data directory, which must be empty, except for `setup --adopt`.
     #[arg(long, default_value = "/var/lib/stockraft")]
     data_dir: PathBuf,
-    /// Runs the node in this process. Without it, systemd starts the package's service.
+    /// Run the node in this process. Without it, systemd starts the package's service.
     #[arg(long)]
     serve: bool,
 }
@@ -70,10 +70,10 @@ struct NewNode {
 pub(crate) struct SetupArgs {
     #[command(flatten)]
     node: NewNode,
-    /// Founds no cluster, so that `cluster restore` can.
+    /// Do not bootstrap a cluster, so that `cluster restore` can.
     #[arg(long)]
     for_restore: bool,
-    /// Takes over the stopped node of a plain `stockraft serve` in --data-dir, with its data, tokens and settings.
+    /// Take over the stopped node of a plain `stockraft serve` in --data-dir, with its data, tokens and settings.
     #[arg(long, conflicts_with = "for_restore")]
     adopt: bool,
 }
@@ -84,7 +84,8 @@ pub(crate) struct JoinArgs {
     token: String,
     #[command(flatten)]
     node: NewNode,
-    /// A PEM file with the authority of the inviting node's certificate, if that is neither the cluster's nor the system's.
+    /// A PEM file with the CA of the inviting node's certificate, if that is neither the cluster's CA nor trusted by the
+    /// system.
     #[arg(long, value_name = "FILE")]
     ca: Option<PathBuf>,
 }
