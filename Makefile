@@ -1,4 +1,4 @@
-# Every verb of the repository. `make check` never writes to the tree; `make fix` is the only one that does.
+# `make check` never changes tracked files. Only `fix`, `reference`, `screenshots` and `fuzz-corpus` do.
 CARGO ?= cargo
 BENCH = $(CARGO) bench --locked --profile dist
 # How long each fuzz target runs.
@@ -7,22 +7,22 @@ SECONDS ?= 60
 FUZZ = --manifest-path tests/fuzz/Cargo.toml
 FUZZ_DIR = $(or $(CARGO_TARGET_DIR),target)/fuzz
 
-# Most tests wait for sockets and clocks: more of them at once than there are processors.
+# Most tests wait for sockets and clocks, so run more threads than there are CPUs.
 test test-fresh: export RUST_TEST_THREADS ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 
-.PHONY: run package test test-long test-fresh test-planted test-plugin test-upgrade chaos check doc lint lint-plugin lint-scripts conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
+.PHONY: run package test test-long test-fresh test-planted test-plugin test-upgrade chaos check doc docs reference screenshots lint lint-plugin lint-scripts conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
 
-run: ## a whole cluster on loopback with simulated stores; Ctrl-C ends it with a verdict
+run: ## runs a local cluster with simulated shops; Ctrl-C stops it and checks the result
 	$(CARGO) run --locked -- demo
 
-cluster: ## the same cluster without customers and without a killed node, to try things by hand
+cluster: ## runs the same cluster without sales or a killed node, for manual testing
 	$(CARGO) run --locked -- demo --rate 0 --calm --dir stockraft-demo
 
-package: ## a Debian package and a tarball in target/package, and the optimised binary with its symbols beside it
+package: ## builds a Debian package, a tarball and the optimised binary with its symbols in target/package
 	$(CARGO) build --profile dist --locked --bin stockraft
 	deploy/package/build $(or $(CARGO_TARGET_DIR),target)/dist/stockraft target/package
 
-test: ## everything that is promised; root, mount and ip are needed where disks and networks fail
+test: ## runs the test suite; tests of disk and network failures need root, mount and ip
 	CARGO="$(CARGO)" tests/run
 
 test-long: ## planted bugs, upgrades from real releases, fresh seeds and optimised fuzzing; SEED=7 repeats the seeds
@@ -34,31 +34,40 @@ test-long: ## planted bugs, upgrades from real releases, fresh seeds and optimis
 	$(MAKE) fuzz
 
 test-fresh: FRESH := $(or $(SEED),$(shell date +%s))
-test-fresh: ## properties and simulations on a new seed
+test-fresh: ## runs the property tests and simulations with a new seed
 	@echo "To repeat this run: make test-fresh SEED=$(FRESH)"
 	PROPTEST_RNG_SEED=$(FRESH) SIM_SEED=$(FRESH) CARGO="$(CARGO)" tests/run --computing
 
 # With other cases, a property can miss a bug by chance.
 test-planted: export PROPTEST_RNG_SEED ?= 9
-test-planted: ## puts mistakes into the simulated nodes and into a copy of the state's source, and sees that tests catch each
+test-planted: ## plants bugs in simulated nodes and in a copy of the state's source, and checks that tests catch each
 	$(CARGO) test --locked --workspace --test node sim::planted:: -- --ignored
 	$(CARGO) test --locked --workspace --test planted_bugs
 
 test-plugin: ## the tests of the WooCommerce plugin alone; needs phpunit
 	phpunit -c tests/woocommerce
 
-test-upgrade: ## builds the last release from the history, and replaces its nodes under traffic; FROM=0.2 starts from that one
+test-upgrade: ## builds the last release from Git, and runs a rolling upgrade under traffic; FROM=0.2 selects another release
 	CARGO="$(CARGO)" tests/upgrade/run
 
 MINUTES ?= 5
-chaos: ## three regions, everything that fails, all promises: `make chaos MINUTES=60`; SEED=7 repeats a plan
+chaos: ## injects failures into three regions and checks all guarantees: `make chaos MINUTES=60`; SEED=7 repeats a run
 	MINUTES=$(MINUTES) SEED=$(SEED) $(CARGO) test --locked --test chaos -- --nocapture
 
 check: lint doc ## `make lint`, `make doc`, and the lints of the fuzz targets
 	$(CARGO) clippy $(FUZZ) --target-dir $(or $(CARGO_TARGET_DIR),target) --lib --bins --no-default-features --locked -- -D warnings
 
-doc: ## the documentation of the code; a broken link fails
+doc: ## builds the rustdoc of the code; a broken link fails
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --locked
+
+docs: ## builds the manual as a searchable site in target/book; needs mdbook
+	mdbook build docs
+
+reference: ## regenerates docs/reference from the code
+	UPDATE=1 $(CARGO) test --locked --workspace --test node reference::
+
+screenshots: ## retakes the screenshots of the merchant's guide; needs Chromium and npm
+	SCREENSHOTS=$(CURDIR)/docs/guide/images $(CARGO) test --locked --workspace --test node merchant_guide
 
 lint: conventions lint-plugin ## format, lints, licences
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
@@ -70,7 +79,7 @@ lint-plugin: ## syntax, style and undefined variables in the WooCommerce plugin
 
 lint-scripts: ## ESLint and TypeScript on the console's scanner, and ESLint on its tests
 	@if command -v npm >/dev/null; then npm install --silent --no-audit --no-fund --prefix tests/lint && \
-	tests/lint/node_modules/.bin/eslint -c tests/lint/eslint.config.js tests/lint/*.js src/console/static/scan.js tests/console/team.test.js && \
+	tests/lint/node_modules/.bin/eslint -c tests/lint/eslint.config.js tests/lint/*.js src/console/static/scan.js tests/console/team.test.js tests/console/guide.test.js tests/console/upkeep.test.js && \
 	tests/lint/node_modules/.bin/tsc --noEmit --allowJs --checkJs --strict --skipLibCheck --target es2023 src/console/static/scan.js; \
 	else echo "skipped: npm is not installed, so the scripts were not linted"; fi
 
@@ -86,7 +95,7 @@ fix: ## formats, and applies what clippy can fix
 	$(CARGO) fmt --all
 	$(CARGO) fmt $(FUZZ)
 
-bench: ## webhooks and topics, beside a bare server, and beside redis-server, nats-server and etcd where they are installed
+bench: ## webhook and topic throughput, compared with a bare server, and with redis-server, nats-server and etcd if installed
 	$(BENCH) --bench speed
 
 bench-paths: ## reservations, parsing, deep topics, and the time until a sale is on another channel
@@ -94,18 +103,18 @@ bench-paths: ## reservations, parsing, deep topics, and the time until a sale is
 	$(BENCH) --bench queue
 	$(BENCH) --bench window
 
-bench-raft: ## commits a second of Raft alone, on loopback and with 200 ms between the nodes
+bench-raft: ## Raft commits per second, on loopback and with 200 ms between the nodes
 	$(CARGO) test --profile dist --locked -p stockraft-cluster --test nodes rate:: -- --ignored --nocapture
 
-bench-offers: ## how full the shops are on real nodes: `make bench-offers MINUTES=10`, without call limits, with late webhooks, and with call limits; ROWS=late runs one of these
+bench-offers: ## the share of stock on sale, on real nodes without rate limits, with late webhooks, and with rate limits; takes MINUTES=10 and ROWS=late
 	$(BENCH) --bench offers -- $(MINUTES) $(SALES) $(ROWS)
 
 WEBHOOKS ?= 100000
-bench-regions: ## what 200 ms between regions cost; needs root, ip and TUN devices: `make bench-regions WEBHOOKS=10000` is a look
+bench-regions: ## the cost of 200 ms between regions; needs root, ip and TUN devices; WEBHOOKS=10000 is a quick run
 	$(BENCH) --bench regions -- $(WEBHOOKS)
 
 SIZE ?= 1000000
-bench-scale: ## what fits, and who waits for it; SIZE=20000 is a look of some seconds
+bench-scale: ## capacity and latency with large data sets; SIZE=20000 is a quick run
 	$(BENCH) -p stockraft-state --bench scale -- $(SIZE)
 	[ $(SIZE) -lt 1000000 ] || $(BENCH) -p stockraft-state --bench scale -- days
 	$(BENCH) -p stockraft-state --bench allocation
@@ -118,7 +127,7 @@ bench-catalogue: ## the intake of two catalogues, searches and sorted pages
 	$(BENCH) -p stockraft-state --bench catalogue -- $(SIZE)
 
 bench-audit: SIZE = 100000
-bench-audit: ## the processor time and the memory of an audit of SIZE listings, and the delay of sales meanwhile
+bench-audit: ## the CPU time and memory of an audit of SIZE listings, and the latency of sales during it
 	$(BENCH) --bench audit -- $(SIZE)
 
 bench-console: SIZE = 100000
@@ -129,11 +138,11 @@ bench-import: ## a file of new SKUs: its preview, import and undo, and the memor
 	$(BENCH) --bench import -- 100000
 	$(BENCH) --bench import -- $(SIZE)
 
-fuzz: ## any bytes for every parser, every signature, the agreed state, frames and what is stored: `make fuzz SECONDS=5`; needs a C++ compiler
+fuzz: ## fuzzes parsers, signatures, the state machine, frames and stored data: `make fuzz SECONDS=5`; needs a C++ compiler
 	SEED=$(SEED) tests/fuzz/run $(SECONDS)
 
-fuzz-build: ## builds them, and runs nothing
+fuzz-build: ## builds the fuzz targets without running them
 	tests/fuzz/run 0
 
-fuzz-corpus: ## where `make fuzz` begins, made anew of the samples and vectors
+fuzz-corpus: ## recreates the seed corpus from the samples and test vectors
 	$(CARGO) run $(FUZZ) --target-dir $(FUZZ_DIR) --locked --bin seeds

@@ -14,6 +14,7 @@ mod imports;
 mod operations;
 mod orders;
 mod queue;
+mod reference;
 mod released;
 mod repository;
 mod sim;

@@ -133,22 +133,58 @@ fn has_section(page: &Path, section: &str) -> bool {
     prose(page).lines().any(|line| line.starts_with('#') && anchor(line) == section)
 }
 
+/// The Markdown files of a folder, without those of its subfolders.
+fn pages_in(folder: &Path) -> Vec<PathBuf> {
+    let files = fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
+    files.filter(|path| path.extension().is_some_and(|extension| extension == "md")).collect()
+}
+
+/// The Markdown files of a folder, at any depth.
+fn pages_below(folder: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let deeper = entries.filter(|path| path.is_dir()).flat_map(|path| pages_below(&path));
+    deeper.chain(pages_in(folder)).collect()
+}
+
+/// The targets of a page's links and images, without those on other sites.
+fn local_links(page: &Path) -> Vec<String> {
+    let text = prose(page);
+    let links = text.split("](").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
+    links.filter(|link| !link.contains("://")).map(String::from).collect()
+}
+
+/// The site has only the pages that its table of contents lists.
+#[test]
+fn the_summary_lists_each_page() {
+    let docs = Path::new(ROOT).join("docs");
+    let summary = docs.join("SUMMARY.md");
+    let listed: BTreeSet<_> = local_links(&summary).iter().map(|link| docs.join(link)).collect();
+    let mut missing = pages_below(&docs);
+    missing.retain(|page| *page != summary && !listed.contains(page));
+    assert!(missing.is_empty(), "add these to docs/SUMMARY.md: {missing:#?}");
+}
+
+/// A link to a file outside `docs/` works in the repository, and is broken on the site.
+#[test]
+fn no_link_leaves_the_manual() {
+    let docs = Path::new(ROOT).join("docs");
+    for page in pages_below(&docs) {
+        let depth = page.strip_prefix(&docs).unwrap().components().count() - 1;
+        let mut links = local_links(&page);
+        links.retain(|link| link.starts_with('/') || link.matches("../").count() > depth);
+        assert!(links.is_empty(), "{} links outside docs/: {links:?}", page.display());
+    }
+}
+
 /// A link to a renamed page or section leads nowhere.
 #[test]
 fn links_between_pages_lead_somewhere() {
     let root = Path::new(ROOT);
-    let folders = fs::read_dir(root.join("docs")).unwrap().map(|entry| entry.unwrap().path());
-    let folders: Vec<_> = folders.chain([root.to_path_buf()]).collect();
-    let files = folders.iter().flat_map(|folder| fs::read_dir(folder).unwrap());
-    let pages = files.map(|file| file.unwrap().path());
-    let pages = pages.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
     let mut checked = 0;
     let mut broken = Vec::new();
-    for page in pages {
-        let text = prose(&page);
-        let links = text.split("](").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
-        for link in links.filter(|link| !link.contains("://")) {
-            let (file, section) = link.split_once('#').unwrap_or((link, ""));
+    for page in [pages_in(root), pages_below(&root.join("docs"))].concat() {
+        for link in local_links(&page) {
+            let (file, section) = link.split_once('#').unwrap_or((link.as_str(), ""));
             let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
             if !target.exists() || !(section.is_empty() || has_section(&target, section)) {
                 broken.push(format!("{}: {link}", page.strip_prefix(root).unwrap().display()));

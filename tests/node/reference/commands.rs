@@ -1,0 +1,90 @@
+//! The commands, from the definition of the command line.
+
+use clap::builder::StyledStr;
+use clap::{Arg, Command};
+
+use super::{Page, code_list, escape};
+
+/// Restores the full stop that clap removes.
+fn sentence(help: Option<&StyledStr>) -> String {
+    help.map(|text| escape(text.to_string().trim_end_matches('.')) + ".").unwrap_or_default()
+}
+
+fn is_common(argument: &Arg) -> bool {
+    argument.is_global_set()
+        && matches!(argument.get_long(), Some("node" | "ca" | "token" | "output"))
+}
+
+fn subcommands(command: &Command) -> Vec<&Command> {
+    let mut visible: Vec<_> = command
+        .get_subcommands()
+        .filter(|sub| !sub.is_hide_set() && sub.get_name() != "help")
+        .collect();
+    visible.sort_by_key(|sub| sub.get_name().to_owned());
+    visible
+}
+
+fn row(argument: &Arg) -> Vec<String> {
+    let mut notes = vec![sentence(argument.get_long_help().or(argument.get_help()))];
+    if argument.get_action().takes_values() {
+        let mut values = Vec::new();
+        for value in argument.get_possible_values().iter().filter(|value| !value.is_hide_set()) {
+            let help = value.get_help().map(|help| format!(" ({})", escape(&help.to_string())));
+            values.push(format!("`{}`{}", value.get_name(), help.unwrap_or_default()));
+        }
+        if !values.is_empty() {
+            notes.push(format!("Values: {}.", values.join(", ")));
+        }
+        let given = argument.get_default_values().iter().filter(|value| !value.is_empty());
+        let defaults = code_list(given.map(|value| value.to_string_lossy()));
+        if !defaults.is_empty() {
+            notes.push(format!("Default: {defaults}."));
+        }
+    }
+    if let Some(variable) = argument.get_env() {
+        notes.push(format!("Environment variable: `{}`.", variable.to_string_lossy()));
+    }
+    let mut names: Vec<_> = argument.get_short().iter().map(|short| format!("-{short}")).collect();
+    names.push(argument.to_string());
+    let aliases = argument.get_visible_aliases().unwrap_or_default();
+    names.extend(aliases.iter().map(|alias| format!("--{alias}")));
+    vec![code_list(names), notes.join(" ")]
+}
+
+fn add_command(page: &mut Page, command: &Command, parents: &[&str]) {
+    let words = [parents, &[command.get_name()]].concat();
+    page.add(format!("#{} {}", "#".repeat(words.len()), words.join(" ")));
+    page.add(sentence(command.get_long_about().or(command.get_about())));
+    if !command.is_subcommand_required_set() {
+        let example = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+        page.code("text", &format!("{}\n\n{example}", command.clone().render_usage()));
+        let own = command.get_arguments().filter(|argument| {
+            !argument.is_hide_set() && !is_common(argument) && argument.get_long() != Some("help")
+        });
+        page.table(&["Argument", "Description"], own.map(row));
+        if command.get_arguments().any(is_common) {
+            page.add("Accepts the [common flags](#common-flags).");
+        }
+    }
+    for sub in subcommands(command) {
+        add_command(page, sub, &words);
+    }
+}
+
+#[test]
+fn the_page_is_current() {
+    // The page must not depend on the width of the terminal.
+    let mut root = stockraft::cli::command().term_width(100);
+    root.build();
+    let mut page = Page::new("Commands", "src/cli");
+    page.add("`stockraft COMMAND --help` prints the same information for one command.");
+    page.code("text", &root.render_help().to_string());
+    page.add("## Common flags");
+    page.add("Commands that call a node accept these flags.");
+    let arguments = root.find_subcommand("doctor").unwrap().get_arguments();
+    page.table(&["Flag", "Description"], arguments.filter(|argument| is_common(argument)).map(row));
+    for command in subcommands(&root) {
+        add_command(&mut page, command, &[]);
+    }
+    page.check("commands.md");
+}
