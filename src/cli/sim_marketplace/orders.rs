@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use marketplace::{OriginalOrder, Outage, ShopKind};
 
-/// All instructions, for the answer to `help`.
+/// All instructions, for the response to `help`.
 pub(super) const ALL: &str = "outage none|slow MS|error STATUS|limit SECONDS|timeout|drop|down; fault NAME CHANCE; \
     rate ORDERS_PER_SECOND; sell SKU UNITS; set SKU UNITS; hold SKU UNITS; checkout SKU UNITS; orders; \
     pay|ship|cancel|resell [ORDER]; copy amazon|ebay|walmart NUMBER SKU UNITS; flash ORDERS; overwrite UNITS; expire; \
-    rename SKU TEXT; delete SKU; remake SKU UNITS; subscriptions [off|delete]; show";
+    rename SKU TEXT; delete SKU; remake SKU UNITS; subscriptions [off|delete]; show; help";
 
 /// One instruction.
 #[derive(Clone, Debug, PartialEq)]
@@ -53,6 +53,8 @@ pub(super) enum ShopInstruction {
     Unsubscribe,
     /// Prints the shown quantities.
     Show,
+    /// Lists the instructions.
+    Help,
 }
 
 /// What happens to an open order.
@@ -131,6 +133,7 @@ impl ShopInstruction {
             ["subscriptions", "off"] => Self::SwitchOff,
             ["subscriptions", "delete"] => Self::Unsubscribe,
             ["show"] => Self::Show,
+            ["help"] => Self::Help,
             _ => return Err(wrong()),
         })
     }

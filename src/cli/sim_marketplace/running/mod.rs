@@ -8,7 +8,7 @@ use clap::ValueEnum;
 use marketplace::amazon::UsagePlan;
 use marketplace::{AnswerRate, OpenOrder, ShopError, SimulatedShop};
 
-use super::orders::{OrderChange, ShopInstruction};
+use super::orders::{ALL, OrderChange, ShopInstruction};
 use super::{ItemArgument, SimulateArgs};
 use marketplace::connect::{self, Settings};
 
@@ -161,6 +161,7 @@ impl Running {
         let (shop, kind) = (&self.0, self.0.options().kind);
         let failed = |error: marketplace::ShopError| error.to_string();
         match order {
+            ShopInstruction::Help => return Ok(ALL.split("; ").map(str::to_owned).collect()),
             ShopInstruction::Show => {
                 let shown = shop.shown().into_iter();
                 return Ok(shown.map(|(sku, units)| format!("{sku} {units}")).collect());

@@ -110,6 +110,15 @@ async fn it_does_as_it_is_told() {
     }
 }
 
+/// A user who types `help` would otherwise get an error.
+#[tokio::test]
+async fn help_lists_the_commands() {
+    let running = start(SimulatedKind::Shopify, &["--items", "1"]).await;
+    let lines = running.obey(ShopInstruction::parse("help").unwrap()).unwrap();
+    assert!(lines.iter().any(|line| line == "sell SKU UNITS"), "{lines:?}");
+    running.shutdown().await;
+}
+
 /// A node refuses an Amazon listing without a supply source beside one that has it.
 #[tokio::test]
 async fn amazon_with_places_lists_only_these() {
