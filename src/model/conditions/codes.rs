@@ -440,7 +440,7 @@ codes! {
         "They are tried again automatically.";
     ListingsUnlinked = listings_unlinked(channel, listings, products): Unlinked, Warning, LinkListings,
         "{channel} has {listings:listing} without a link to a SKU<: {products}>.",
-        "Until a listing is linked, it is not updated and its sales are not recorded. A link in doubt counts here until you confirm it.";
+        "Until a listing is linked, it is not updated, and its sales may wait or be recorded under another SKU. A link in doubt counts here until you confirm it.";
     ListingsUncounted = listings_uncounted(channel, listings): Uncounted, Warning, Count,
         "{channel} has {listings:listing} whose stock was never counted.",
         "Count the stock, or import it. Until then, the shop keeps its own quantity.";
