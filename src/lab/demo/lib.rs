@@ -55,19 +55,19 @@ pub struct DemoOptions {
         default_value = "shopify,woocommerce,amazon,ebay,walmart,odoo,generic"
     )]
     channels: Vec<String>,
-    /// Orders a second, over all channels.
+    /// Orders per second, across all channels.
     #[arg(long, default_value_t = 20.0)]
     rate: f64,
-    /// Ends after this time; by default at Ctrl-C.
+    /// Stops after this time; by default at Ctrl-C.
     #[arg(long)]
     seconds: Option<u64>,
     /// The directory of the nodes' data; by default a temporary one.
     #[arg(long)]
     dir: Option<PathBuf>,
-    /// The first of three ports a node.
+    /// The first port. Each node uses three.
     #[arg(long, default_value_t = 18080)]
     base_port: u16,
-    /// Kills no node.
+    /// Does not kill any node.
     #[arg(long)]
     calm: bool,
     /// Every shop loses 10 % of its webhooks, and delays 30 % by up to 20 s.

@@ -19,7 +19,7 @@ pub struct SimOptions {
     /// Number of actions of customers and clients.
     #[arg(long, default_value_t = 2_000)]
     events: u64,
-    /// Virtual hours with faults. A calm phase follows.
+    /// Virtual hours of fault injection. A calm phase follows.
     #[arg(long, default_value_t = 48)]
     hours: u64,
     /// Milliseconds of a round trip between two nodes.
@@ -33,7 +33,7 @@ pub struct SimOptions {
     /// Switch from the rules of release 0.2 to those of this release in the middle of the run.
     #[arg(long, conflicts_with = "offers")]
     upgrade: bool,
-    /// Kinds of fault, or the beginning of their names. All by default; `none` for none.
+    /// Failures to inject, by name or prefix. All by default; `none` for none.
     #[arg(long, value_delimiter = ',', value_parser = super::faults::known)]
     faults: Vec<String>,
     /// Events to leave out, in the form that a replay prints: 3,10-20.

@@ -16,10 +16,10 @@ pub(super) const SPLIT: &str = "split";
 /// Options for runs in which shops are judged by their own orders.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct OfferOptions {
-    /// Judge what shops show while customers buy, instead of breaking everything.
+    /// Measure the quantities that shops show while customers buy, instead of running the fault injection test.
     #[arg(long)]
     pub(crate) offers: bool,
-    /// With --offers: sales a second, with a run for each.
+    /// With --offers: sales per second, with a run for each.
     #[arg(long, value_delimiter = ',', default_values_t = [1, 8], requires = "offers")]
     sales: Vec<u32>,
     /// With --offers: minutes of sales.
@@ -45,7 +45,7 @@ pub(crate) struct OfferOptions {
     /// With --offers: print the events of a SKU, and of its offer on a channel: `SKU-03`, `SKU-03,ebay`.
     #[arg(long, value_delimiter = ',', requires = "offers")]
     story: Vec<String>,
-    /// With --offers: leave out the yardstick, a simple hub that sets the newest target at each event.
+    /// With --offers: omit the baseline, a simple hub that sets the newest target at each event.
     #[arg(long, requires = "offers")]
     no_yardstick: bool,
 }
