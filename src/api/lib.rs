@@ -289,7 +289,7 @@ fn router(admin: &AdminApi) -> (Router<AdminApi>, utoipa::openapi::OpenApi) {
     all.split_for_parts()
 }
 
-/// Answers requests by one config. Cheap to clone.
+/// Handles requests by one config. Cheap to clone.
 #[derive(Clone)]
 pub struct Api {
     admin: AdminApi,
@@ -330,7 +330,7 @@ pub fn routed(admin: AdminApi) -> Router {
     openapi::recorded::around(router, &api)
 }
 
-/// Answers the requests to the public listener that are no webhooks.
+/// Handles the requests to the public listener that are no webhooks.
 #[must_use]
 pub fn public(api: watch::Receiver<Api>) -> FeedUploads {
     Arc::new(move |request| {
@@ -345,7 +345,7 @@ pub fn public(api: watch::Receiver<Api>) -> FeedUploads {
     })
 }
 
-/// Serves until `stop`, then finishes what is in progress. Each request is answered by the newest `api`.
+/// Serves until `stop`, then finishes what is in progress. Each request is handled by the newest `api`.
 pub async fn serve(listener: listen::Listener, api: watch::Receiver<Api>, stop: CancellationToken) {
     let service = service_fn(move |request| api.borrow().clone().answer(request));
     let connections_max = listen::room("the API", CONNECTIONS_MAX, 4);

@@ -9,7 +9,7 @@ use crate::{Named as _, OpenEnum, named_enum};
 /// The token of a request.
 #[derive(Clone, Deserialize, Serialize, ToSchema)]
 pub struct TokenDetails {
-    /// The name under which its changes are booked.
+    /// The name under which its changes are recorded.
     pub name: String,
     /// `read`, `stock`, `write` and `admin`, as far as it has them.
     #[schema(value_type = Vec<String>)]
@@ -95,7 +95,7 @@ pub struct SessionRequest {
     pub password: Option<String>,
     /// The secret of an invitation. It needs `new_password`.
     pub invitation: Option<String>,
-    /// Replaces the password, and ends the person's other sessions.
+    /// Replaces the password, and revokes the person's other sessions.
     pub new_password: Option<String>,
 }
 

@@ -23,7 +23,7 @@ pub struct AuditOverview {
     pub audits: Vec<AuditDetails>,
 }
 
-/// How many listings are known to be right. The others are `not_synced`, or were not checked.
+/// How many listings are known to be correct. The others are `not_synced`, or were not checked.
 #[derive(Clone, Default, Deserialize, Serialize, ToSchema)]
 pub struct Verification {
     /// The linked listings, and the others that sell.

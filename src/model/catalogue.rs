@@ -85,7 +85,7 @@ pub struct CatalogueListing {
     /// `set` by a person, `linked` by itself, `doubtful`, `unlinked`, `excluded` by a person, or `deleted`.
     #[schema(value_type = String)]
     pub status: OpenEnum<LinkStatus>,
-    /// Why it needs a person, and the cure.
+    /// Why it needs a person, and the fix.
     pub reason: Option<String>,
     /// SKUs that are spelt like its own, or have its barcode.
     pub suggestions: Vec<String>,
@@ -126,10 +126,10 @@ pub struct Unlinks {
 #[derive(Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BackorderAnswer {
-    /// Any id of each listing; 1 to 1,000. Without it, the answer is for all listings of the channel that have none of their
+    /// Any id of each listing; 1 to 1,000. Without it, the decision applies to all listings of the channel that have none of their
     /// own, later ones too.
     pub ids: Option<Vec<String>>,
-    /// `intended`, `unintended`, or `undecided` to withdraw an answer.
+    /// `intended`, `unintended`, or `undecided` to withdraw a decision.
     #[schema(value_type = String)]
     pub answer: OpenEnum<BackorderIntent>,
 }

@@ -22,7 +22,7 @@ pub struct ChannelDetails {
     pub owner: Option<u64>,
     /// Listings that wait for a push.
     pub backlog: usize,
-    /// Pushes without an answer yet.
+    /// Pushes without a response yet.
     pub in_flight: usize,
     /// Listings that wait for a push because of a sale.
     pub urgent: usize,
@@ -231,7 +231,7 @@ pub struct ChannelPlaces {
     /// The ledger's location by the channel's own id of a place (for Shopify, `gid://shopify/Location/…` or its
     /// number); null closes a place. Places that a request does not name stay as they are.
     pub places: BTreeMap<String, Option<String>>,
-    /// The locations of the places that show a sum; `places` has the first of each. A sum ends with a list of one location,
+    /// The stock locations of each channel location that shows a sum; `places` has the first of each. A sum ends with a list of one location,
     /// or with another location in `places`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub sells_from: BTreeMap<String, Vec<String>>,
@@ -279,7 +279,7 @@ pub struct DriftDetails {
     /// The ledger's location, if it is a difference from the stock on hand in an ERP. Nothing overwrites that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub location: Option<String>,
-    /// The likely cause of such a difference, with its cure. For a shop, the reason why its edit was not accepted.
+    /// The likely cause of such a difference, with its fix. For a shop, the reason why its edit was not accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
     /// The locations that a shop's listing sells from.
@@ -307,7 +307,7 @@ pub struct DriftFilter {
 pub struct DriftsDecision {
     /// The id of the newest drift that you have seen. Later and changed ones stay.
     pub through: String,
-    /// True if the shop was right.
+    /// True if the shop was correct.
     pub accept: bool,
 }
 
@@ -336,7 +336,7 @@ pub struct StockDifference {
     /// hand, and the ERP has reserved some for an order that the ledger does not count.
     #[schema(value_type = String)]
     pub status: OpenEnum<DifferenceStatus>,
-    /// The likely cause, with its cure.
+    /// The likely cause, with its fix.
     pub cause: String,
 }
 

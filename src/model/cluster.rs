@@ -158,7 +158,7 @@ pub struct NodeRemoval {
 #[derive(Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Recovery {
-    /// Must be true. If one of them runs with its data again, the same units are sold twice.
+    /// Must be true. If one of them runs with its data again, stock is oversold.
     pub others_destroyed: bool,
 }
 
@@ -174,9 +174,9 @@ pub struct Recovered {
 pub struct NodeHealth {
     pub id: u64,
     pub region: String,
-    /// True if no finding is a fault.
+    /// True if no finding is an error.
     pub healthy: bool,
-    /// The faults first.
+    /// The errors first.
     pub findings: Vec<HealthFinding>,
     /// True if this node has a schedule for backups.
     pub makes_backups: bool,
@@ -218,7 +218,7 @@ pub struct VerifyQuery {
 /// The result of the check.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct CheckVerdict {
-    /// True if all nodes reported, found no fault, and hold the same data.
+    /// True if all nodes reported, found no error, and hold the same data.
     pub ok: bool,
     /// Log index that all nodes checked.
     pub checkpoint: u64,
@@ -236,7 +236,7 @@ pub struct NodeVerdict {
     pub movements: Option<u64>,
     /// Hash of the newest movement, which ends the chain.
     pub chain: Option<String>,
-    /// A fault in its own replica.
+    /// An error in its own replica.
     pub fault: Option<String>,
     /// Parts of its state that differ from most nodes.
     pub differs: Vec<String>,
@@ -266,7 +266,7 @@ pub struct BackupStatus {
 #[derive(Clone, Copy, Default, Deserialize, Serialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct Activation {
-    /// Skips the check for the original's nodes, because another program answers at one of their addresses.
+    /// Skips the check for the original's nodes, because another program responds at one of their addresses.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub original_destroyed: bool,
 }

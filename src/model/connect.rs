@@ -53,7 +53,7 @@ pub struct KindChoice {
     pub text: String,
 }
 
-/// The settings of a connection. You can send back the answer of `GET`: its other fields are ignored.
+/// The settings of a connection. You can send back the response of `GET`: its other fields are ignored.
 #[derive(Clone, Default, Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ConnectRequest {
@@ -79,7 +79,7 @@ pub struct ConnectionDetails {
     pub credentials: Vec<String>,
     /// `catalogue`, `orders`, `webhooks`, `quantities`, `opening` and `live`. The first four go on by themselves.
     pub steps: Vec<ConnectionStep>,
-    /// Causes that keep it from working, with their cures.
+    /// Causes that keep it from working, with their fixes.
     pub notes: Vec<String>,
     /// The channel's conditions, except those that `steps` covers. `notes` has a line for each.
     #[serde(default)]

@@ -14,7 +14,7 @@ pub struct FeedDefinition {
     /// The URL that the leader fetches, with `user:password@` if it needs that. Without it, the feed gets an address to
     /// upload to.
     pub url: Option<String>,
-    /// Seconds between two files: 3600 for a URL if not given. An upload that is twice as late is a fault.
+    /// Seconds between two files: 3600 for a URL if not given. An upload that is twice as late is an error.
     pub every_s: Option<u64>,
     pub file: FileQuery,
     pub places: LocationQuery,
@@ -23,7 +23,7 @@ pub struct FeedDefinition {
     pub missing: Option<OpenEnum<MissingLevels>>,
     /// Create the SKUs that are unknown. Otherwise their rows are left out.
     pub new_skus: bool,
-    /// Book a file however much it changes. Otherwise a large change waits for a person.
+    /// Apply a file however much it changes. Otherwise a large change waits for a person.
     pub never_hold: bool,
     /// Replace the address to upload to.
     pub new_secret: bool,
@@ -38,12 +38,12 @@ pub struct FeedDetails {
     pub name: String,
     /// Its settings. The URL lacks its password, path and query, which may be secret.
     pub definition: FeedDefinition,
-    /// Right after it was made: the path to upload to, on the listener for webhooks. It is not shown again.
+    /// Only after its creation: the path to upload to, on the listener for webhooks. It is not shown again.
     pub upload_path: Option<String>,
     /// `new`, `ok`, `held`, `failing` or `late`.
     #[schema(value_type = String)]
     pub status: OpenEnum<FeedStatus>,
-    /// Warnings for a person, each with its cure.
+    /// Warnings for a person, each with its fix.
     pub trouble: Option<String>,
     /// When a file last came, or could not be fetched.
     pub tried: Option<String>,

@@ -42,7 +42,7 @@ pub struct InvitationList {
 pub struct JoinRequest {
     /// The token of the invitation.
     pub token: String,
-    /// A random text. A request with the same one may be repeated, if its answer was lost.
+    /// A random text. A request with the same one may be repeated, if its response was lost.
     pub attempt: String,
     pub region: String,
     /// `host:port` of its peer listener.
@@ -65,7 +65,7 @@ pub struct NodeGrant {
     pub sections_to_copy: Vec<String>,
 }
 
-/// The cluster's authority as PEM.
+/// The cluster's CA as PEM.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct AuthorityFiles {
     pub certificate: String,

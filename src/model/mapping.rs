@@ -30,7 +30,7 @@ pub struct SkuDefinition {
     /// turns it off.
     pub low_at: Option<i64>,
     /// How much of the stock at each location may be assigned to the nodes as quotas. A node can reserve from its quota
-    /// even while it is cut off. A `max` of 0 ends that.
+    /// even while it is cut off. A `max` of 0 disables that.
     pub escrow: Option<QuotaLimit>,
     /// The name by which people know it. Like `barcode` and `picture`, it wins over a channel's. An empty text removes it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -40,7 +40,7 @@ pub struct SkuDefinition {
     /// The http or https address of its picture.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub picture: Option<String>,
-    /// True for a SKU without stock, such as a service or a download. Its sales book nothing, nothing is pushed to its
+    /// True for a SKU without stock, such as a service or a download. Its sales move no stock, nothing is pushed to its
     /// listings, and it limits no kit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub no_stock: Option<bool>,

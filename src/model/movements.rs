@@ -39,12 +39,12 @@ pub struct MovementDetails {
     pub available: i64,
     /// Its hash in the chain: SHA-256 of the previous hash and this movement.
     pub hash: String,
-    /// The token or channel that booked it. Null if the cluster did so by itself, or if it was booked while a member ran release 0.2.
+    /// The token or channel that recorded it. Null if the cluster did so by itself, or if it was recorded while a member ran release 0.2.
     pub booked_by: Option<BookedBy>,
 }
 
 // A struct and not an enum, so that a client can read a kind of booker of a later release.
-/// The token or channel that booked a movement. It has exactly one of the fields.
+/// The token or channel that recorded a movement. It has exactly one of the fields.
 #[derive(Default, Deserialize, Serialize, ToSchema)]
 pub struct BookedBy {
     /// The name of the token or the person that sent the request.
@@ -66,12 +66,12 @@ impl fmt::Display for BookedBy {
     }
 }
 
-/// Movements to book together.
+/// Movements to record together.
 #[derive(Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MovementsRequest {
     pub movements: Vec<MovementInput>,
-    /// Book all or none.
+    /// Apply all or none.
     #[serde(default)]
     pub atomic: bool,
 }
@@ -80,7 +80,7 @@ pub struct MovementsRequest {
 #[derive(Default, Deserialize, Serialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct MovementsQuery {
-    /// Book nothing if a location is new, or a quantity is implausible.
+    /// Record nothing if a location is new, or a quantity is implausible.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unless_large: bool,
 }

@@ -162,9 +162,9 @@ pub struct ListingDetails {
     pub observed: Option<i64>,
     /// The quantity that the channel shows, as far as known; null until the first reading.
     pub shown: Option<i64>,
-    /// Since when it shows a wrong quantity; null while it is right.
+    /// Since when it shows a wrong quantity; null while it is correct.
     pub stale_since: Option<String>,
-    /// When it must show the right quantity at the latest, if it does not yet.
+    /// When it must show the correct quantity at the latest, if it does not yet.
     pub deadline: Option<String>,
     /// The most units that may still be sold from it without being known here yet; null until the first reading.
     pub exposure: Option<i64>,
@@ -264,7 +264,7 @@ pub struct DaysQuery {
 pub struct StockDays {
     /// The days, oldest first. The last one is today.
     pub days: Vec<StockDay>,
-    /// False if earlier days are missing, because too much was booked since.
+    /// False if earlier days are missing, because too many movements were recorded since.
     pub complete: bool,
 }
 
@@ -277,7 +277,7 @@ pub struct StockDay {
     pub on_hand: i64,
     /// Units available at its end.
     pub available: i64,
-    /// Sold units that were booked on it, less cancelled ones. Those sold in kits count too.
+    /// Sold units that were recorded on it, less cancelled ones. Those sold in bundles count too.
     pub sold: i64,
 }
 

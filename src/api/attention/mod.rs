@@ -154,7 +154,7 @@ pub(crate) fn of_channel(admin: &AdminApi, state: &state::State, name: &str) -> 
 
 /// Everything that waits for a person, the most urgent first.
 ///
-/// Each item has a code, a sentence and a cure. The node answers from its own replica, also without a majority.
+/// Each item has a code, a sentence and a fix. The node responds from its own replica, also without a majority.
 #[utoipa::path(get, path = "/v1/attention", operation_id = "list_attention", tag = "stock",
     params(AttentionQuery), responses((status = 200, body = AttentionList), (status = 404, body = Problem)))]
 pub(super) async fn list(
@@ -189,12 +189,12 @@ pub(crate) async fn shared(
     Ok(list)
 }
 
-/// Sends a test message to the mail addresses and the chats in this node's config.
+/// Sends a test message to the email addresses and chats from Settings and from this node's config.
 ///
-/// A recipient that did not take it has a `failure`.
+/// A recipient that did not accept it has a `failure`.
 #[utoipa::path(post, path = "/v1/attention/test", operation_id = "send_test_message", tag = "stock",
     responses((status = 200, body = TestMessage),
-        (status = 422, description = "The config names no recipient", body = Problem)))]
+        (status = 422, description = "Neither Settings nor the config names a recipient", body = Problem)))]
 pub(super) async fn test(State(admin): State<AdminApi>) -> Result<Json<TestMessage>, Problem> {
     let recipients = Box::pin(notify::test(&admin)).await;
     if recipients.is_empty() {

@@ -135,7 +135,7 @@ impl Comparison {
     }
 }
 
-/// Ends the shadow mode of a channel, so that it is told its quantities.
+/// Turns off the shadow mode of a channel, so that its quantities are updated.
 ///
 /// That is a change. It keeps the quantities that the channel showed for `…/export`, and its undo puts the channel back
 /// into shadow mode. A restored copy is activated first, as by `/cluster/activate`.

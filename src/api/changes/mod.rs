@@ -63,7 +63,7 @@ pub(super) fn refusal(reply: Reply) -> Result<Reply, Problem> {
 }
 
 impl AdminApi {
-    /// Answers as release 0.2 does, while a member may still run that.
+    /// Responds as release 0.2 does, while a member may still run that.
     pub(super) fn check_has_changes(&self) -> Result<(), Problem> {
         let why = "changes and feeds exist once the cluster is founded, and all its nodes run release 0.3";
         let has_them = self.read().state().uses(Feature::Changes);
@@ -175,7 +175,7 @@ pub(super) async fn get(
     find(admin.read().state().data(), &id).map(Json)
 }
 
-/// Undoes a change: books its opposite. Sales, shipments and receipts since then stay.
+/// Undoes a change: records its opposite. Sales, shipments and receipts since then stay.
 ///
 /// A level that was counted since stays too, and so do new SKUs. The cluster finishes a large undo by itself, and the
 /// change's `status` says when. A second request changes nothing.

@@ -19,7 +19,7 @@ use crate::{AdminApi, Problem, imports, orders};
 use model::changes::{DryRun, Preview};
 use model::manage::{ChannelRemoval, RemovalProgress};
 
-/// Most listings that are compared with their buffers for one answer.
+/// Most listings that are compared with their buffers for one response.
 const LOOKED_AT_MAX: usize = 100_000;
 
 /// How SKUs are allocated to channels.
@@ -40,12 +40,12 @@ pub(crate) struct Policies {
     preview: Option<Preview>,
 }
 
-/// New allocation policies. You can send back an answer unchanged.
+/// New allocation policies. You can send back a response unchanged.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NewPolicies {
     policies: Vec<config::PolicyConfig>,
-    /// The version that you want to replace. If it has changed since, the answer is 409. Without it, any version is
+    /// The version that you want to replace. If it has changed since, the response is 409. Without it, any version is
     /// replaced.
     version: Option<u64>,
     /// Ignored.

@@ -219,7 +219,7 @@ async fn request(
 
 /// Sets how far the listings of a channel link themselves. Links that exist stay.
 ///
-/// You can send back the answer of a `GET`: its other fields are ignored.
+/// You can send back the response of a `GET`: its other fields are ignored.
 #[utoipa::path(put, path = "/v1/channels/{channel}/catalogue", operation_id = "put_catalogue",
     tag = "mapping", params(("channel" = String, Path)), request_body = CatalogueSettings,
     responses((status = 200, body = CatalogueDetails), (status = 404, body = Problem), (status = 422, body = Problem)))]
@@ -249,7 +249,7 @@ pub(crate) async fn read(
     request(&admin, &channel, CatalogueRequest::Read).await
 }
 
-/// Ends the links of listings, all or none. They do not link themselves again.
+/// Removes the links of listings, all or none. They do not link themselves again.
 #[utoipa::path(post, path = "/v1/channels/{channel}/unlink", operation_id = "unlink_listings",
     tag = "mapping", params(("channel" = String, Path)), request_body = Unlinks,
     responses((status = 200, body = CatalogueDetails), (status = 404, body = Problem), (status = 422, body = Problem)))]

@@ -171,9 +171,9 @@ async fn decide(
     Ok(Json(Decided { id, status: status.into() }))
 }
 
-/// Accepts a drift: the channel was right, and the ledger's stock at its location is adjusted by the drift's units.
+/// Accepts a drift: the channel was correct, and the ledger's stock at its location is adjusted by the drift's units.
 ///
-/// The listing is read again first. If it shows yet another difference, nothing is booked. The stock of an ERP is polled
+/// The listing is read again first. If it shows yet another difference, nothing is recorded. The stock of an ERP is polled
 /// again, and the ledger takes the quantity that it has then.
 #[utoipa::path(post, path = "/v1/drifts/{id}/accept", operation_id = "accept_drift",
     tag = "channels", params(("id" = String, Path),
@@ -202,7 +202,7 @@ pub(crate) async fn accept(
     decide(&admin, &headers, id, true).await
 }
 
-/// Rejects a drift: the ledger is right, and nothing is moved.
+/// Rejects a drift: the ledger is correct, and nothing is moved.
 #[utoipa::path(post, path = "/v1/drifts/{id}/reject", operation_id = "reject_drift",
     tag = "channels", params(("id" = String, Path),
         ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),

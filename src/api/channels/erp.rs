@@ -40,7 +40,7 @@ pub(crate) fn details(state: &state::State, channel: &Channel) -> Option<ErpDeta
     })
 }
 
-/// The likely cause of the difference between a level and an ERP, with its cure.
+/// The likely cause of the difference between a level and an ERP, with its fix.
 pub(crate) fn cause(level: &Level, compared: &Comparison) -> String {
     let channel = &compared.channel;
     match level.difference_cause() {

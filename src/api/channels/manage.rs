@@ -15,7 +15,7 @@ use model::manage::{ChannelEdit, CloseRequest, MissingChannels};
 use node::leader::chores::{missing_channel_hint, missing_channels};
 
 impl AdminApi {
-    /// The error for a channel that the cluster lacks. It names the cure if this node's config file has the channel.
+    /// The error for a channel that the cluster lacks. It names the fix if this node's config file has the channel.
     pub(crate) fn no_channel(&self, name: &str) -> Problem {
         let in_file = self.config.channel(name).filter(|channel| !channel.is_connected);
         let cure = in_file.map(|_| format!(": {}", missing_channel_hint(name))).unwrap_or_default();

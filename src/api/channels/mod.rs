@@ -310,7 +310,7 @@ pub(super) async fn get(
 
 /// Adds or changes a channel. Its secrets stay in the nodes' own config files.
 ///
-/// You can send back the answer of a `GET`: its fields that are no part of the definition are ignored.
+/// You can send back the response of a `GET`: its fields that are no part of the definition are ignored.
 #[utoipa::path(put, path = "/v1/channels/{channel}", operation_id = "put_channel",
     tag = "channels",     params(("channel" = String, Path)), request_body = Defined,
     responses((status = 200, body = Defined), (status = 422, body = Problem)))]

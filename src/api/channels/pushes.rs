@@ -15,7 +15,7 @@ use base::clock::rfc3339;
 use model::channels::{ChannelDetails, PauseRequestBody, PushRequest, PushSwitch, RefusedListing};
 use model::page::{ListPage, Paging};
 
-/// A channel as the answer to an operation on it.
+/// A channel as the response to an operation on it.
 pub(crate) fn shown(admin: &AdminApi, name: &str) -> Result<Json<ChannelDetails>, Problem> {
     let channel = channels::view(admin, &admin.read(), name);
     channel.map(Json).ok_or_else(|| admin.no_channel(name))

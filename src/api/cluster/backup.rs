@@ -42,7 +42,7 @@ pub(crate) async fn status(State(admin): State<AdminApi>) -> Json<BackupStatus> 
 
 /// Streams all data that this node has applied: ledger, orders, queue, channels and history.
 ///
-/// The file holds names and addresses of customers if webhooks did. An incomplete answer is no backup, and a restore
+/// The file holds names and addresses of customers if webhooks did. An incomplete response is not a backup, and a restore
 /// refuses it.
 #[utoipa::path(get, path = "/cluster/backup", operation_id = "backup", tag = "cluster",
     responses((status = 200, content((Vec<u8> = "application/octet-stream")),
@@ -116,7 +116,7 @@ pub(crate) async fn activate(
 }
 
 impl AdminApi {
-    /// Ends the limits of a copy, unless its original answers.
+    /// Lifts the limits of a copy, unless its original responds.
     pub(crate) async fn activate(&self, activation: Activation) -> Result<(), Problem> {
         let original = self.read().state().data().identity.copy_of.clone();
         let Some(original) = original else { return Ok(()) };

@@ -11,7 +11,7 @@ use model::conditions::Severity;
 /// Items of each code that are named.
 const ITEMS_MAX: usize = 3;
 
-/// The health of this node, and of the cluster as it sees it, with a cure for each finding.
+/// The health of this node, and of the cluster as it sees it, with a fix for each finding.
 ///
 /// The status is 200 whatever the verdict is. `stockraft doctor` asks each member.
 #[utoipa::path(get, path = "/cluster/health", operation_id = "cluster_health", tag = "cluster",
@@ -39,7 +39,7 @@ pub(crate) async fn health(State(admin): State<AdminApi>) -> Result<Json<NodeHea
     }))
 }
 
-/// Hiding an item does not change the verdict: a hidden fault stays one, and a hidden warning is a note.
+/// Hiding an item does not change the verdict: a hidden error stays one, and a hidden warning is a note.
 fn finding(item: &AttentionItem, node: u64) -> HealthFinding {
     let is_fault = matches!(item.severity.known(), Some(Severity::Critical | Severity::Error));
     let mut text = vec![item.text.clone()];

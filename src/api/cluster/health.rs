@@ -35,7 +35,7 @@ pub(crate) struct Readiness {
     reasons: Vec<String>,
 }
 
-/// Answers while the process runs.
+/// Responds while the process runs.
 #[utoipa::path(get, path = "/healthz", operation_id = "healthz",
     tag = "probes", security(()),
     responses((status = 200, body = ProcessHealth)))]

@@ -130,7 +130,7 @@ impl AdminApi {
 
 /// Makes a token with which one new node can join.
 ///
-/// The token must have all scopes. The node must have the authority's key (`peer_tls.ca_key`), and TLS on its admin listener, unless all nodes are on
+/// The token must have all scopes. The node must have the CA's key (`peer_tls.ca_key`), and TLS on its admin listener, unless all nodes are on
 /// loopback.
 #[utoipa::path(post, path = "/cluster/invitations", operation_id = "invite_node", tag = "cluster",
     request_body(content = Option<InvitationRequest>, description = "May be empty"),
@@ -223,7 +223,7 @@ pub(crate) async fn withdraw(
     Ok(DONE)
 }
 
-/// Uses an invitation: adds a node as a learner, and gives it its id, the cluster's authority and the tokens.
+/// Uses an invitation: adds a node as a learner, and gives it its id, the cluster's CA and the tokens.
 ///
 /// `stockraft join` calls this. The invitation stands in for a token of the API.
 #[utoipa::path(post, path = "/cluster/join", operation_id = "join_cluster", tag = "cluster", security(()),

@@ -279,7 +279,7 @@ pub(crate) async fn remove(
 /// Makes a cluster of this node alone, after the disks of all others were lost.
 ///
 /// It needs no majority, and keeps all that this node's log holds. The other members must never run with their data
-/// again. Refused while one of them answers.
+/// again. Refused while one of them responds.
 #[utoipa::path(post, path = "/cluster/recover", operation_id = "recover_cluster", tag = "cluster", request_body = Recovery,
     responses((status = 200, body = Recovered), (status = 409, body = Problem)))]
 pub(crate) async fn recover(

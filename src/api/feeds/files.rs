@@ -82,7 +82,7 @@ fn result(status: FeedOutcome, import: Option<Imported>) -> FeedResult {
     FeedResult { status: status.into(), import }
 }
 
-/// Books or holds a file, and records the outcome at its feed: also that there is none, or that it cannot be read.
+/// Applies or holds a file, and records the outcome at its feed: also that there is none, or that it cannot be read.
 pub(super) async fn take(
     admin: &AdminApi,
     import: Import,
@@ -160,7 +160,7 @@ async fn decide(
     ))
 }
 
-/// Books the file that is held.
+/// Applies the file that is held.
 pub(super) async fn accept(
     admin: &AdminApi,
     name: &str,

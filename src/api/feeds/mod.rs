@@ -249,7 +249,7 @@ pub(super) async fn send(
     files::take(&admin, import, &feed, file, dry_run).await.map(Json)
 }
 
-/// Books the file that is held, as of the time at which it came.
+/// Applies the file that is held, as of the time at which it came.
 #[utoipa::path(post, path = "/v1/feeds/{feed}/accept", operation_id = "accept_feed_file", tag = "changes",
     params(("feed" = String, Path), DryRun),
     responses((status = 200, body = FeedResult), (status = 404, body = Problem), (status = 422, body = Problem)))]

@@ -23,7 +23,7 @@ use config::{AdminToken, Scope};
 use model::Named as _;
 use model::access::{TokenDetails, TokenScope};
 
-/// Delay of the answer to a wrong token. The connection is closed afterwards. Requests with a valid token are never
+/// Delay of the response to a wrong token. The connection is closed afterwards. Requests with a valid token are never
 /// delayed, however many wrong ones come.
 const WRONG: Duration = Duration::from_millis(100);
 /// Failed logins that are logged in one window. Further ones are only counted, so that guesses cannot fill the disk.
@@ -82,7 +82,7 @@ async fn asker(
     Ok(Some(TokenDetails { name: token.name.clone(), scopes, role: None }))
 }
 
-/// The token of a request. It is compared with all known tokens, by hash, so that neither the time nor the answer says
+/// The token of a request. It is compared with all known tokens, by hash, so that neither the time nor the response says
 /// how close a guess was.
 pub(crate) fn sent_token<'a>(admin: &'a AdminApi, headers: &HeaderMap) -> Option<&'a AdminToken> {
     let sent = Sha256::digest(bearer(headers));
@@ -177,7 +177,7 @@ pub(crate) fn admit<B>(name: &str, request: &mut Request<B>) {
     request.headers_mut().insert(ASKER, name.unwrap_or(HeaderValue::from_static("?")));
 }
 
-/// A request that changes something, or downloads a backup. It is logged once it is answered, or once its client has left.
+/// A request that changes something, or downloads a backup. It is logged once it is handled, or once its client has left.
 struct AccessRecord<'a> {
     token: &'a str,
     method: Method,

@@ -80,7 +80,7 @@ impl RequestBody {
         if self.0.is_empty() { Ok(T::default()) } else { self.json() }
     }
 
-    /// The body as JSON, which may be the answer `A` of a `GET`. The members that only that answer has are ignored, and
+    /// The body as JSON, which may be the response `A` of a `GET`. The members that only that response has are ignored, and
     /// all other unknown ones are refused.
     pub(crate) fn json_of_answer<T: DeserializeOwned + PartialSchema, A: PartialSchema>(
         &self,

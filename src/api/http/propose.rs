@@ -15,7 +15,7 @@ use connectors::key;
 use node::escrow::Requester;
 
 impl AdminApi {
-    /// Sends a request to the cluster. With an `Idempotency-Key`, the first answer is repeated for 24 hours, with the
+    /// Sends a request to the cluster. With an `Idempotency-Key`, the first response is repeated for 24 hours, with the
     /// log index of the first time. `body` is the content of the request.
     pub(crate) async fn ask(
         &self,
@@ -115,7 +115,7 @@ impl RedrivePieces<'_> {
         Some((key(&[&own[..], &self.next.to_be_bytes()].concat()), sent))
     }
 
-    /// The hashes under which the state stores the next piece's answer.
+    /// The hashes under which the state stores the next piece's response.
     fn kept(&self) -> Option<(Key, Key)> {
         self.key().map(|once| of_topic(once, self.topic, "redrive"))
     }

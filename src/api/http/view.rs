@@ -70,7 +70,7 @@ pub(crate) fn as_of(index: u64, time: u64) -> AsOf {
     AsOf { index, time: rfc3339(time), age_ms: now_ms().saturating_sub(time) }
 }
 
-/// A line of the ledger, with the log index that booked it.
+/// A line of the ledger, with the log index that recorded it.
 pub(crate) fn movement(index: u64, movement: Movement, hash: &Hash) -> MovementDetails {
     MovementDetails {
         index,

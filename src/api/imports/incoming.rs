@@ -180,7 +180,7 @@ pub(super) async fn list(
 #[utoipa::path(post, path = "/v1/incoming/arrived", operation_id = "receive_incoming", tag = "changes",
     params(ArrivalQuery, ImportQuery),
     responses((status = 200, body = Imported), (status = 404, description = "Nothing is on its way", body = Problem),
-        (status = 409, description = "The ledger refuses a line, and nothing was booked", body = Problem)))]
+        (status = 409, description = "The ledger refuses a line, and nothing was recorded", body = Problem)))]
 pub(super) async fn arrived(
     State(admin): State<AdminApi>,
     Query(asked): Query<ArrivalQuery>,

@@ -90,13 +90,13 @@ pub(super) async fn stock(
 /// Receives goods against a reference, such as a purchase order.
 ///
 /// The file has the units that are expected, those that have arrived so far, or both. Only their difference from the last
-/// file of the reference is booked. Units that are expected and have not arrived are incoming.
+/// file of the reference is applied. Units that are expected and have not arrived are incoming.
 #[utoipa::path(post, path = "/v1/imports/receipt", operation_id = "import_receipt", tag = "changes",
     params(ImportQuery, FileQuery, LocationQuery, ReceiptQuery),
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),
     responses((status = 200, body = Imported),
         (status = 404, description = "A member may still run release 0.2", body = Problem),
-        (status = 409, description = "The ledger refuses a line, and nothing was booked", body = Problem),
+        (status = 409, description = "The ledger refuses a line, and nothing was recorded", body = Problem),
         (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
 pub(super) async fn receive(
     State(admin): State<AdminApi>,

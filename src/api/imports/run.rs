@@ -23,7 +23,7 @@ use crate::{AdminApi, Problem, orders};
 use model::changes::{CountedLevelOrders, FileQuery, ImportQuery, Imported, Preview};
 use model::page::page_size;
 
-/// How often a step without an answer is proposed, and the pause before the next try. A leader may be elected meanwhile.
+/// How often a step without a response is proposed, and the pause before the next try. A leader may be elected meanwhile.
 const TRIES: u32 = 6;
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -159,7 +159,7 @@ impl Import {
         done.await.map_err(|error| Problem::internal(error.to_string()))?
     }
 
-    /// The answer before any row is tried.
+    /// The response before any row is tried.
     fn answer(&self, plan: &Plan) -> Imported {
         let listings = match &plan.rows {
             PlannedRows::Listings(rows) => {
@@ -337,7 +337,7 @@ impl Import {
     }
 }
 
-/// The answer for a file of levels that repeats the latest change.
+/// The response for a file of levels that repeats the latest change.
 fn repeating(id: u64, mut answer: Imported) -> Imported {
     answer.notes.push(format!("it repeats change {id}, the latest import, so nothing is set"));
     let repeated = if answer.dry_run { 0 } else { answer.rows };

@@ -19,7 +19,7 @@ const PROBLEM_SCHEMA: &str = "#/components/schemas/Problem";
     info(
         title = "stockraft",
         description = "Operates one cluster: the ledger, its channels, and the nodes themselves. \
-                       Every node answers; changes are forwarded to the leader. Errors are RFC 9457 \
+                       Every node responds; changes are forwarded to the leader. Errors are RFC 9457 \
                        problem documents. Quantities are whole units, times are RFC 3339 in UTC.",
         license(name = "Apache-2.0", identifier = "Apache-2.0"),
     ),
@@ -35,7 +35,7 @@ pub(crate) fn base() -> utoipa::openapi::OpenApi {
     api
 }
 
-/// Adds what the handlers do not list themselves: the scope, the answers of the token check and of the request's parsing,
+/// Adds what the handlers do not list themselves: the scope, the responses of the token check and of the request's parsing,
 /// and a text for every status.
 pub(crate) fn complete(api: &mut utoipa::openapi::OpenApi, scope: Option<Scope>) {
     for operation in api.paths.paths.values_mut().flat_map(operations) {

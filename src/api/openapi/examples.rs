@@ -1,4 +1,4 @@
-//! An example of each answer in the `OpenAPI` document, made from its schema.
+//! An example of each response in the `OpenAPI` document, made from its schema.
 //!
 //! A field without an `enum` or an `example` of its own takes the first of these values that has its type:
 //!
@@ -7,7 +7,7 @@
 //! 3. that of `field` in `pages/samples.json`
 //! 4. null, 0, false, a time, or an ellipsis
 //!
-//! The key of a map is the sample of `field{}`. An answer that is no JSON is the sample of `operation type`.
+//! The key of a map is the sample of `field{}`. A response that is no JSON is the sample of `operation type`.
 
 use serde_json::{Map, Value, json};
 use utoipa::openapi::{OpenApi, RefOr};
@@ -18,7 +18,7 @@ const SAMPLES: &str = include_str!("samples.json");
 /// Levels of an example. A schema may contain itself.
 const DEPTH_MAX: usize = 24;
 
-/// Adds an example to each successful answer.
+/// Adds an example to each successful response.
 pub(crate) fn added(mut api: OpenApi) -> OpenApi {
     let maker = ExampleMaker {
         components: serde_json::to_value(&api.components).unwrap_or_default(),
@@ -45,10 +45,10 @@ pub(crate) fn added(mut api: OpenApi) -> OpenApi {
     api
 }
 
-/// The place of a value in an answer.
+/// The place of a value in a response.
 #[derive(Clone, Copy, Default)]
 struct Field<'a> {
-    /// The id of the operation that answers.
+    /// The id of the operation that responds.
     operation: &'a str,
     /// The name of the schema that has the field.
     owner: &'a str,

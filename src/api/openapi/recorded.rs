@@ -14,7 +14,7 @@ use axum::middleware::{self, Next};
 use axum::response::Response;
 use utoipa::openapi::OpenApi;
 
-/// The file to which this process writes its answers.
+/// The file to which this process writes its responses.
 #[derive(Clone)]
 pub(crate) struct Recording(Arc<Path>);
 

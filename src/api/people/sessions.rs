@@ -115,7 +115,7 @@ async fn prove(admin: &AdminApi, asked: &SessionRequest) -> Result<Proof, Proble
     }
 }
 
-/// Ends the session that sends this request.
+/// Signs out the session that sends this request.
 #[utoipa::path(delete, path = "/v1/session", operation_id = "sign_out", tag = "people",
     responses((status = 200, body = Confirmation), (status = 404, description = "The token is no session", body = Problem)))]
 pub(super) async fn end(

@@ -19,7 +19,7 @@ pub(crate) fn read(
     Ok(stored(bodies, message)?.map(|kept| parsed(kept, message)))
 }
 
-/// The same, with the body as the text of an answer. A published body is JSON already, and is only checked.
+/// The same, with the body as the text of a response. A published body is JSON already, and is only checked.
 pub(crate) fn read_text(
     bodies: &mut Bodies,
     message: &Message,
@@ -57,7 +57,7 @@ fn shown(body: &[u8]) -> Value {
         .unwrap_or_else(|_| Value::String(String::from_utf8_lossy(body).into_owned()))
 }
 
-/// A body as the text of an answer. The trees of a whole page of bodies could take a hundred times their bytes.
+/// A body as the text of a response. The trees of a whole page of bodies could take a hundred times their bytes.
 pub(crate) fn written(body: &Value) -> Box<RawValue> {
     to_raw_value(body).unwrap_or_default()
 }

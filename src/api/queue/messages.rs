@@ -200,7 +200,7 @@ pub(crate) struct LeasedMessage {
 /// Leases messages to a worker.
 ///
 /// No other worker of its group gets them until the lease expires. A repetition with the same `Idempotency-Key` returns
-/// the same leases, expired or not. An empty answer is not stored, so a repetition may lease messages. The request may
+/// the same leases, expired or not. An empty response is not stored, so a repetition may lease messages. The request may
 /// end before `wait_s` if the node stops or needs the connection for others.
 #[utoipa::path(post, path = "/v1/topics/{topic}/lease", operation_id = "lease",
     tag = "queue", params(("topic" = String, Path),
@@ -394,7 +394,7 @@ impl AdminApi {
         Some(replica.state().queue().is_ready(topic, group, now_ms()))
     }
 
-    /// Returns true if the answer to this key is stored.
+    /// Returns true if the response to this key is stored.
     fn has_answered(&self, key: &Key) -> bool {
         self.read().state().data().answers.get(key).is_some()
     }

@@ -49,7 +49,7 @@ impl WorkRequest {
         Some(Self { topic, verb, caller })
     }
 
-    /// Answers the request as its route does.
+    /// Handles the request as its route does.
     pub(crate) async fn answer(self, admin: AdminApi, request: Request<ClientBody>) -> Response {
         let mut request = request.map(Body::new);
         let headers = std::mem::take(request.headers_mut());

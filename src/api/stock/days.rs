@@ -17,7 +17,7 @@ use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
 
 const DAYS_DEFAULT: u32 = 30;
-/// Most movements that are read for one answer. An open page repeats its request every few seconds.
+/// Most movements that are read for one response. An open page repeats its request every few seconds.
 const LINES_MAX: usize = 10_000;
 
 /// The stock at the end of each day, and the day's sales.

@@ -85,7 +85,7 @@ pub(crate) async fn merge(
     admin.merge(&headers, SkuMerge { from, into, is_rename: false }).await
 }
 
-/// Archives a SKU: its listings go to 0, it cannot be reserved, and lists hide it. Its sales are still booked.
+/// Archives a SKU: its listings go to 0, it cannot be reserved, and lists hide it. Its sales are still recorded.
 #[utoipa::path(post, path = "/v1/skus/{sku}/archive", operation_id = "archive_sku", tag = "mapping",
     params(("sku" = String, Path)),
     responses((status = 200, body = StockDetails), (status = 404, body = Problem),

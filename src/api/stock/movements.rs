@@ -22,9 +22,9 @@ use model::movements::{
 /// The reason for movements that were refused only because another one was.
 const OTHERS: &str = "another movement of the request was refused";
 
-/// Books movements. Each id is applied once.
+/// Records movements. Each id is applied once.
 ///
-/// With an `Idempotency-Key`, the whole first answer is repeated for 24 hours.
+/// With an `Idempotency-Key`, the whole first response is repeated for 24 hours.
 #[utoipa::path(post, path = "/v1/movements", operation_id = "book_movements",
     tag = "stock", request_body = MovementsRequest,
     params(MovementsQuery, ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
@@ -101,7 +101,7 @@ pub(crate) async fn post(
 }
 
 impl AdminApi {
-    /// Books movements in the cluster, if there are any.
+    /// Records movements in the cluster, if there are any.
     async fn book(
         &self,
         headers: &HeaderMap,

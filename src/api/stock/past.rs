@@ -15,7 +15,7 @@ use model::stock::StockDetails;
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
 
-/// Most movements that are undone for one answer.
+/// Most movements that are undone for one response.
 const LINES_MAX: usize = 50_000;
 
 /// Parses a time in the past, in milliseconds.

@@ -138,7 +138,7 @@ async fn change(
     }
 }
 
-/// Converts this node's own answer.
+/// Converts this node's own response.
 fn shown(local: LocalAnswer) -> Result<Json<ReservationDetails>, Problem> {
     match local {
         LocalAnswer::Reservation(id, known) => Ok(Json(details(id, &known))),

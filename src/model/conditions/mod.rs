@@ -29,7 +29,7 @@ pub struct Condition {
     pub subject: Subject,
     /// When it began, in milliseconds since 1970.
     pub since: Option<u64>,
-    /// The values for its sentences. A change of one ends a dismissal, so a value that keeps moving belongs in `reason`.
+    /// The values for its sentences. A change of one cancels a dismissal, so a value that keeps moving belongs in `reason`.
     pub parameters: BTreeMap<String, String>,
     /// The text of the service, the file or the system call. It is never reworded.
     pub reason: Option<String>,

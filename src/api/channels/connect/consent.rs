@@ -81,7 +81,7 @@ pub(super) async fn get(
     Ok(Json(ConsentState { granted: draft(&admin, &name)?.awaits.is_none() }))
 }
 
-/// Ends a consent with the address that the seller has pasted.
+/// Completes a consent with the address that the seller has pasted.
 #[utoipa::path(put, path = "/v1/channels/{channel}/consent", operation_id = "end_consent", tag = "channels",
     params(("channel" = String, Path)), request_body = PastedConsent,
     responses((status = 200, body = ConsentState), (status = 404, body = Problem), (status = 422, body = Problem)))]

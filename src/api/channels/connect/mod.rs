@@ -96,13 +96,13 @@ async fn kind(Path(name): Path<String>) -> Result<Json<KindDetails>, Problem> {
 
 /// Connects a channel for all nodes, or changes its settings.
 ///
-/// The node first checks the address, the rights and the shop's settings, which may take 90 seconds. A new channel begins
+/// The node first checks the address, the permissions and the shop's settings, which may take 90 seconds. A new channel begins
 /// in shadow mode, and the cluster goes on with its steps by itself. The credentials are encrypted, and no route shows them.
 #[utoipa::path(put, path = "/v1/channels/{channel}/connection", operation_id = "connect_channel", tag = "channels",
     params(("channel" = String, Path)), request_body = ConnectRequest,
     responses((status = 200, body = ConnectionDetails),
         (status = 409, description = "This node's config file has the channel or its shop", body = Problem),
-        (status = 422, description = "It cannot be connected: one line for each cause, with its cure", body = Problem)))]
+        (status = 422, description = "It cannot be connected: one line for each cause, with its fix", body = Problem)))]
 async fn put(
     State(admin): State<AdminApi>,
     Path(name): Path<String>,
@@ -150,7 +150,7 @@ async fn put(
     Ok(Json(ConnectionDetails { checks, ..progress::details(&admin, &name)? }))
 }
 
-/// The results of the checks, or the error with all their faults.
+/// The results of the checks, or an error that lists all failures.
 fn checks(
     name: &str,
     kind: ChannelKind,

@@ -19,7 +19,7 @@ use crate::http::extract::{Json, Path, Query};
 use crate::http::view::count;
 use crate::{AdminApi, Problem, imports};
 
-/// Differences that an answer lists.
+/// Differences that a response lists.
 const LISTED_MAX: usize = 1_000;
 /// SKUs without a quantity that it names.
 const NAMED_MAX: usize = 10;
@@ -173,7 +173,7 @@ pub(crate) fn ready(admin: &AdminApi, name: &str) -> Result<Channel, Problem> {
     Ok(channel.clone())
 }
 
-/// Returns true if the channel shows what the ledger has told it. That lacks the buffers and the shares of the others.
+/// Returns true if the channel shows what the ledger has pushed to it. That lacks the buffers and the shares of the others.
 fn shows_ledger(data: &Data, name: &str, channel: &Channel) -> bool {
     channel.definition.is_told()
         || channel.pushed.is_some() && data.connections.stage(name) == Stage::Done

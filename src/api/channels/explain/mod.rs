@@ -28,7 +28,7 @@ const MOVEMENTS: usize = 10;
 
 /// Explains what a channel shows of a SKU.
 ///
-/// The answer lists the stock, the channel's share, the buffer, the units that may still be sold elsewhere, and the
+/// The response lists the stock, the channel's share, the buffer, the units that may still be sold elsewhere, and the
 /// quantities that were sent and confirmed.
 #[utoipa::path(get, path = "/v1/explain/{channel}/{sku}", operation_id = "explain",
     tag = "channels", params(("channel" = String, Path), ("sku" = String, Path), ExplainQuery),

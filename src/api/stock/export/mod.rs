@@ -59,7 +59,7 @@ static EXPORTS: Semaphore = Semaphore::const_new(EXPORTS_MAX);
 
 /// Streams all levels or all movements as of one log index. The ledger continues meanwhile.
 ///
-/// An answer that breaks off is incomplete.
+/// A response that breaks off is incomplete.
 #[utoipa::path(get, path = "/v1/export", operation_id = "export", tag = "stock", params(ExportQuery),
     responses((status = 200, content((String = "application/x-ndjson"), (String = "text/csv"),
         (Vec<u8> = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet")),
@@ -208,7 +208,7 @@ impl Write for ExportPieces {
     }
 }
 
-/// The pieces as the body of an answer. If the end is missing, it fails, so that the answer does not look complete.
+/// The pieces as the body of a response. If the end is missing, it fails, so that the response does not look complete.
 fn stream(
     pieces: mpsc::Receiver<Option<Bytes>>,
 ) -> impl Stream<Item = io::Result<Bytes>> + Send + 'static {
