@@ -56,6 +56,8 @@ pub(super) struct AcceptedPush {
     without: i64,
     /// The units of the listing's own orders that arrived since the push was decided.
     moved: i64,
+    /// The units among them that the channel may have put back on sale.
+    restocked: i64,
     /// True if a sale waits for the end of this push.
     is_awaited: bool,
     /// True if the pushed quantity differs from the intended one, because units were sold in between.
@@ -80,8 +82,10 @@ impl AcceptedPush {
     /// Returns true if this reading proves that the push was carried out.
     fn is_seen_in(&self, shown: i64) -> bool {
         let QuantityRow { quantity, from, .. } = self.row;
+        // A restock alone would not have raised the listing so far.
+        let is_raised_twice = quantity > from && shown == quantity + self.restocked;
         // The reported sales since then may have come out of the pushed quantity.
-        [quantity, quantity + (self.without - from).min(0)].contains(&shown)
+        is_raised_twice || [quantity, quantity + (self.without - from).min(0)].contains(&shown)
     }
 
     /// Returns true if the push was probably carried out and unreported sales followed it. That explanation leaves
@@ -172,6 +176,7 @@ impl<A: ClusterView> Pusher<A> {
             since,
             next: since + LOOK_MIN,
             moved: 0,
+            restocked: 0,
             is_awaited: false,
             follows,
             makes_room,
@@ -336,6 +341,7 @@ impl<A: ClusterView> Pusher<A> {
                 // The last reading before the push may already include sales that were reported after the intent.
                 one.without = listing.least().unwrap_or(one.row.from).min(one.row.from);
                 one.moved = listing.since_request.sold + listing.since_request.restocked;
+                one.restocked = listing.since_request.restocked;
                 one.is_awaited = self.is_awaited(state, &one, &listing);
                 one.is_presumed = self.may_presume(&one, &listing);
                 known.push(one);

@@ -125,7 +125,9 @@ impl Listing {
             self.unexplained.doubt(lost.min(top - quantity), now);
             let least = top - self.open.sold - lost;
             seen = (top - lost - quantity).clamp(0, was_open);
-            let most = (shown + self.open.restocked).max(push.most);
+            // The channel may have put units back on top of the pushed quantity.
+            let after_push = if terms.late_by.is_some() { self.open.restocked } else { 0 };
+            let most = (shown + self.open.restocked).max(push.most + after_push);
             let without_unsure = least - self.unsure.open();
             let unsure = self.unsure.read(least - quantity, since.sold);
             self.unexplained.doubt(unsure, now);

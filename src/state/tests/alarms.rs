@@ -451,3 +451,22 @@ fn an_order_that_shrinks_before_its_poll_is_no_drift() {
     world.rest();
     world.assert_no_alarm();
 }
+
+// The reading is above both the pushed and the restocked quantity, and the rest would be blamed on a person.
+#[test]
+fn a_restock_on_top_of_an_unconfirmed_raise_is_no_drift() {
+    let mut world = World::new("amazon", 1);
+    world.happens(Event::Sell(3));
+    world.rest();
+    world.happens(Event::Adjust(2));
+    world.step(true);
+    world.step(false);
+    world.happens(Event::Cancel { order: 0, restocks: true });
+    world.happens(Event::Hear(0));
+    let read = *world.shown();
+    assert_eq!(read, OPENING + 2);
+    let Some(Call::Made { result, .. }) = &mut world.call else { panic!("no push was made") };
+    *result = Settled::Observed(read);
+    world.rest();
+    world.assert_no_alarm();
+}
