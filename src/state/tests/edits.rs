@@ -746,6 +746,20 @@ fn a_restock_that_no_reading_shows_asks_for_a_count() {
     }
 }
 
+// The reading that finds a shop's own sale again would look like a copy of the other shop's sale.
+#[test]
+fn equal_sales_after_an_edit_raise_no_question() {
+    let mut shops = Shops::with(Accept, 1, 500);
+    shops.set(1, 468);
+    shops.sync();
+    shops.sell(1, 2);
+    shops.sell(0, 2);
+    shops.poll(1);
+    shops.set(0, 466);
+    shops.rest();
+    shops.assert(464, &[]);
+}
+
 proptest! {
     #![proptest_config(cases(60))]
 

@@ -176,7 +176,11 @@ impl State {
             return;
         }
         let has_like = |of: &Listing| of.unexplained.edits().any(|found| edit.is_like(found));
-        let has_twin = siblings.iter().any(|(_, of)| has_like(of));
+        // An order took its units off a larger edit, and this reading finds them again. They are no copy of another sale.
+        let is_larger = |of: &Difference| of.marks.is_partly_sold && of.units < edit.units;
+        let is_own_sale =
+            edit.units < 0 && before.must_read && before.unexplained.edits().any(is_larger);
+        let has_twin = !is_own_sale && siblings.iter().any(|(_, of)| has_like(of));
         let target =
             self.data.allocation(channel, &place.0.name(&place.1)).map(|of| of.available_to_sell);
         let is_ahead_of_push = edit.marks.typed == target && before.unexplained.drifting() == 0;
