@@ -154,9 +154,9 @@ pub struct ToldChannel {
     /// (pushes are off).
     #[schema(value_type = String)]
     pub status: OpenEnum<UpdateStatus>,
-    /// If it is shown: since when at the latest. Only the newest push of a listing is recorded, so a later one moves this.
+    /// If it is shown: when the channel confirmed the update.
     pub shown_by: Option<String>,
-    /// True if the stock may have moved again before `shown_by`. That time then says nothing about the delay of this sale.
+    /// True if that update is not on record, and `shown_by` may be the time of a later one.
     #[serde(default)]
     pub moved_again: bool,
     /// The cause of a refusal or a pause.

@@ -101,7 +101,7 @@ test("the way of an order says which shop was told, and which waits", async () =
   const [sale] = (await node.api("GET", "/v1/stock/SIM-001/movements")).items;
   assert.deepEqual([sale.order, sale.order_number], ["7001042", "1042"]);
   await page.goto(`orders/order?channel=north&order=${encodeURIComponent(sale.reference)}`);
-  const booked = ["Placed in north", "stockraft heard of it", "Sale recorded"];
+  const booked = ["Placed in north", "Received by stockraft", "Sale recorded"];
   await lists(".steps h3", [...booked, "woocommerce showed the new quantity"]);
 
   await node.api("POST", "/v1/channels/woocommerce/pause", { why: `<i>holiday</i> عطلة` });

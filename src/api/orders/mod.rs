@@ -5,6 +5,7 @@ pub(crate) mod delivery_status;
 pub(crate) mod directory;
 mod returns;
 pub(crate) mod timeline;
+mod updates;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,26 +1,23 @@
-//! `/v1/orders/{channel}/{order}/way`: an order from its sale to the last channel that was told.
+//! `/v1/orders/{channel}/{order}/way`: an order from its sale to the last channel that was updated.
 //!
-//! Nothing is stored for this. The bookings are found in the history of the order's SKUs, and the channels' progress in
-//! their listings.
+//! The order's movements are found in the history of its SKUs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::State;
-use state::channel::Channel;
 use state::ledger::{Movement, MovementKind};
 use state::limits::MINUTE_MS;
-use state::listing::Listing;
 use state::order::{Order, OrderPlace, OrderSet};
 use state::{Data, Millis};
 
-use super::delivery_status::{concerned, shown_since};
+use super::updates::RecordedSale;
 use crate::http::extract::{Json, Path};
 use crate::http::view;
 use crate::stock::preorders;
 use crate::{AdminApi, Problem, orders};
 use base::clock::rfc3339;
 use model::movements::MovementDetails;
-use model::orders::{OrderEvent, OrderWay, ToldChannel, UpdateStatus};
+use model::orders::{OrderEvent, OrderWay};
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
 
@@ -31,7 +28,7 @@ const SCANNED_MAX: usize = 20_000;
 /// How far a channel's clock may be ahead of the cluster's.
 const CLOCK_AHEAD_MS: Millis = MINUTE_MS;
 
-/// The way of an order: when it was heard of and booked, and whether the other channels show the new quantities.
+/// The timeline of an order: when it was received and recorded, and when the other channels showed the new quantities.
 #[utoipa::path(get, path = "/v1/orders/{channel}/{order}/way", operation_id = "get_order_way",
     tag = "deliveries", params(("channel" = String, Path),
         ("order" = String, Path, description = "Its id, the number that customers see, or a movement's `reference`")),
@@ -161,13 +158,18 @@ impl BookingSearch<'_> {
                 drop_handovers(&mut own);
             }
             let sale = own.iter().find(|movement| movement.kind == MovementKind::Sale);
-            sold_at = sold_at.or(sale.map(|sale| sale.time));
+            sold_at = sold_at.or(sale.map(|sale| (index, sale.time)));
             events.extend(self.events(index, own)?);
         }
         let next = |time: Millis| {
             if complete { times.range(time + 1..).next().copied() } else { Some(time) }
         };
-        let channels = sold_at.map(|time| self.channels(time, next(time))).unwrap_or_default();
+        let channels = sold_at.map(|(index, time)| {
+            let (channel, skus) = (self.place.0.as_str(), self.skus());
+            let sale = RecordedSale { channel, skus, index, time, next_movement: next(time) };
+            sale.updates(self.frozen, self.history)
+        });
+        let channels = channels.transpose()?.unwrap_or_default();
         Ok(OrderWay {
             summary: orders::summary(data, self.place, self.order),
             events,
@@ -260,75 +262,5 @@ impl BookingSearch<'_> {
             });
         }
         Ok(events)
-    }
-
-    /// The progress of a sale at each other channel, the finished ones first.
-    fn channels(&self, sold_at: Millis, next_movement: Option<Millis>) -> Vec<ToldChannel> {
-        let data = &self.frozen.data;
-        let mut slowest: BTreeMap<String, Progress> = BTreeMap::new();
-        for sku in concerned(data, self.skus().into_iter()) {
-            for (key, listing) in
-                data.stock.get(sku.as_str()).into_iter().flat_map(|of| of.listings.iter())
-            {
-                let channel =
-                    data.channels.get(key.channel()).filter(|_| self.place.0 != key.channel());
-                let Some(channel) = channel else { continue };
-                let progress = Progress::of(channel, listing, sold_at, data.now);
-                let known = slowest.entry(key.channel().to_string()).or_insert(Progress::Unchanged);
-                *known = progress.max(known.clone());
-            }
-        }
-        let mut channels: Vec<_> = slowest.into_iter().collect();
-        channels.sort_by(|(_, one), (_, other)| one.cmp(other));
-        channels
-            .into_iter()
-            .map(|(channel, progress)| progress.told(&channel, next_movement))
-            .collect()
-    }
-}
-
-/// The progress of a sale at one listing. A later variant is further behind.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Progress {
-    Unchanged,
-    Shown(Millis),
-    Waiting,
-    Uncounted,
-    Refused(String),
-    Paused(String),
-    Shadow,
-    NotPushed,
-}
-
-impl Progress {
-    fn of(channel: &Channel, listing: Listing, sold_at: Millis, now: Millis) -> Self {
-        let pause = channel.paused.as_ref().filter(|_| channel.is_paused(now));
-        let is_pushed_since = listing.confirmed.is_some_and(|(_, time)| time >= sold_at);
-        match (shown_since(&listing, sold_at), listing.fault, pause) {
-            _ if !channel.definition.pushes => Self::NotPushed,
-            _ if channel.definition.shadow => Self::Shadow,
-            _ if listing.uncounted => Self::Uncounted,
-            (Some(time), ..) if is_pushed_since => Self::Shown(time),
-            (Some(_), ..) => Self::Unchanged,
-            (None, Some(why), _) => Self::Refused(why),
-            (None, None, Some(pause)) => Self::Paused(pause.why.clone()),
-            (None, None, None) => Self::Waiting,
-        }
-    }
-
-    fn told(self, channel: &str, next_movement: Option<Millis>) -> ToldChannel {
-        let moved_again =
-            matches!((&self, next_movement), (Self::Shown(shown), Some(moved)) if moved <= *shown);
-        let (status, shown_by, why) = match self {
-            Self::Unchanged => (UpdateStatus::Unchanged, None, None),
-            Self::Shown(time) => (UpdateStatus::Shown, Some(rfc3339(time)), None),
-            Self::Waiting => (UpdateStatus::Waiting, None, None),
-            Self::Uncounted => (UpdateStatus::Uncounted, None, None),
-            Self::Refused(why) => (UpdateStatus::Refused, None, Some(why)),
-            Self::Paused(why) => (UpdateStatus::Paused, None, Some(why)),
-            Self::Shadow => (UpdateStatus::Shadow, None, None),
-            Self::NotPushed => (UpdateStatus::NotPushed, None, None),
-        };
-        ToldChannel { channel: channel.into(), status: status.into(), shown_by, moved_again, why }
     }
 }

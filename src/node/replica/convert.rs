@@ -216,6 +216,7 @@ impl<'de> Deserialize<'de> for ConvertedOrder {
 pub(super) fn effects(former: former::EffectsV1) -> Effects {
     let body = |body: former::BodyV1| BodyToKeep { n: body.n, kept: same(&body.kept) };
     let confirmed = |push: former::ConfirmedV1| Confirmed {
+        revision: 0,
         channel: push.channel,
         sku: push.sku,
         since: push.since,

@@ -18,6 +18,7 @@ use cluster::{
 };
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use state::machine::versions::Feature;
 use state::{Command, Data, Effects, Stamp, State};
 use tokio::sync::{Notify, watch};
 
@@ -258,9 +259,12 @@ impl Replica {
     ) {
         let index = entry.index;
         self.measures.applied(&effects, now);
-        let Effects { bodies, movements, arrived: received, durable_ms, .. } = effects;
+        let Effects { bodies, movements, arrived: received, durable_ms, confirmed, .. } = effects;
         self.history().put_bodies(index, bodies);
         history::put_arrivals(batch, index, &Arrivals { durable_ms, received });
+        if self.state.uses(Feature::Confirmations) {
+            history::put_confirmations(batch, index, now, confirmed);
+        }
         history::put_movements(batch, &mut self.chain, index, movements);
         self.index = index;
     }

@@ -242,6 +242,8 @@ pub struct Confirmed {
     pub channel: String,
     /// The SKU.
     pub sku: String,
+    /// The log index of the push's intent.
+    pub revision: u64,
     /// When the change that made it stale was received.
     pub since: Millis,
     /// When the channel had to show it.

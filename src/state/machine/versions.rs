@@ -104,6 +104,8 @@ pub enum Feature {
     QuotaDays,
     /// A catalogue has the unit costs of its listings.
     ShopCosts,
+    /// The history keeps the time at which each channel showed a sale.
+    Confirmations,
 }
 
 impl Feature {
@@ -135,6 +137,7 @@ impl Feature {
             | Self::FreeStock
             | Self::ErpOrders
             | Self::Edits
+            | Self::Confirmations
             | Self::Backorders
             | Self::Locations
             | Self::TestPushes

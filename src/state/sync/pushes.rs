@@ -193,7 +193,7 @@ impl State {
                 listing.open.restocked = listing.open.restocked.min(restocked);
             }
             balance(listing, push.from, Some(push.quantity - push.from));
-            push.stale
+            push
         };
         let push = before.in_flight.filter(|push| push.revision == revision);
         let confirmed = match (result, push) {
@@ -216,7 +216,7 @@ impl State {
                 });
                 self.clear_hidden_debt(&place, &before, quantity);
                 self.read_for_count(work, &place, &before);
-                push.filter(|of| of.quantity == quantity).map(|of| of.stale)
+                push.filter(|of| of.quantity == quantity)
             }
             (Settled::Refused, Some(push)) => {
                 self.change_listing(&place, |listing| listing.refuse(push));
@@ -284,17 +284,25 @@ impl State {
     }
 
     /// Notes at the channel what an outcome showed: a change that it took, or a second writer.
-    fn note_settled(&mut self, work: &mut Work, place: &Place, confirmed: Option<Stale>) {
+    fn note_settled(&mut self, work: &mut Work, place: &Place, confirmed: Option<InFlight>) {
         let (now, channel) = (work.stamp.now, place.0.channel());
         let overwrite = self.data.listing_at(place).and_then(|listing| listing.overwrite);
         let Some(known) = self.data.channels.get_mut(channel) else { return };
         if overwrite.is_some_and(|last| last.paused_until.is_some() && last.is_proven(now)) {
             known.second_writer.seen_at = Some(now);
         }
-        if let Some(Stale { since, deadline, class }) = confirmed {
+        if let Some(InFlight { stale: Stale { since, deadline, class }, revision, .. }) = confirmed
+        {
             known.pushed = Some(now);
             let (channel, sku) = (channel.to_string(), place.1.to_string());
-            work.effects.confirmed.push(Confirmed { channel, sku, since, deadline, class });
+            work.effects.confirmed.push(Confirmed {
+                channel,
+                sku,
+                revision,
+                since,
+                deadline,
+                class,
+            });
         }
     }
 

@@ -254,21 +254,22 @@ async fn a_sale_without_a_sku_names_its_product_and_its_order() {
 
 // The time of a later push would make the earlier sale look minutes late.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_timeline_says_when_a_later_push_hides_its_delay() {
+async fn a_timeline_keeps_the_time_of_the_first_update() {
     let seller = Seller::open(vec![shop(ShopKind::WooCommerce, &["MUG"])], "").await;
     seller.book("receipt", &["MUG"], 5).await;
     shows(&seller.shops[0], &[("MUG", 5)]).await;
-    for (order, moved_again) in [(1, false), (2, true)] {
+    let update = async |order: u64| {
+        let path = format!("/v1/orders/{CHANNEL}/{order}/way");
+        seller.node().try_get(&path).await.unwrap_or_default()["channels"][0].clone()
+    };
+    let mut updates = Vec::new();
+    for order in [1, 2] {
         seller.node().webhook(&orders::create(order, "MUG", 1)).await.unwrap();
-        until_true("the shop shows the sale", async || {
-            let way = seller
-                .node()
-                .try_get(&format!("/v1/orders/{CHANNEL}/1/way"))
-                .await
-                .unwrap_or_default();
-            way["channels"][0]["status"] == "shown"
-                && way["channels"][0]["moved_again"] == moved_again
-        })
-        .await;
+        until_true("the shop shows the sale", async || update(order).await["status"] == "shown")
+            .await;
+        updates.push(update(order).await);
     }
+    assert!(updates[0]["shown_by"].as_str() < updates[1]["shown_by"].as_str());
+    assert_eq!(update(1).await, updates[0]);
+    assert_eq!(updates[0]["moved_again"], false);
 }

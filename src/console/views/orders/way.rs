@@ -1,4 +1,4 @@
-//! The way of an order as steps in a merchant's words.
+//! The timeline of an order as steps in a merchant's words.
 
 use crate::filters::{self, address, counted, grouped, isolated};
 use base::clock::parse_rfc3339;
@@ -31,7 +31,7 @@ fn between(earlier: &str, later: &str) -> Option<String> {
     parse_rfc3339(later).ok()?.checked_sub(parse_rfc3339(earlier).ok()?).map(filters::span)
 }
 
-/// The sale, each shop that has to be told of it, and then the later bookings.
+/// The sale, each shop that must show it, and then the later movements.
 pub(super) fn steps(way: &OrderWay) -> Vec<Step> {
     let order = &way.summary;
     let mut steps =
@@ -44,7 +44,7 @@ pub(super) fn steps(way: &OrderWay) -> Vec<Step> {
         }
         if let Some(heard) = &event.received {
             let delay = between(&order.placed, heard).map(|delay| format!("{delay} later"));
-            steps.push(Step::done("stockraft heard of it", heard, delay.unwrap_or_default()));
+            steps.push(Step::done("Received by stockraft", heard, delay.unwrap_or_default()));
         }
         steps.push(booking(event));
         steps.extend(way.channels.iter().map(|channel| told(channel, event)));
@@ -53,9 +53,9 @@ pub(super) fn steps(way: &OrderWay) -> Vec<Step> {
         let detail = match order.status.known() {
             _ if !way.complete => "Its products have moved too often since to find it.",
             Some(OrderStatus::Unpaid) => "The shop holds the units until the order is paid.",
-            Some(OrderStatus::SameSale) => "Another order of the same sale has booked the units.",
+            Some(OrderStatus::SameSale) => "Another order of the same sale has recorded the units.",
             Some(OrderStatus::History) => "The units had left before the order was imported.",
-            _ => "No units were booked as sold under this order.",
+            _ => "No units were recorded as sold under this order.",
         };
         steps.insert(
             1,
@@ -95,8 +95,7 @@ fn told(channel: &ToldChannel, sale: &OrderEvent) -> Step {
             (format!("{shop} showed the new quantity"), "It has been updated again since.".into());
         return Step { tone: "good", title, detail, ..Step::default() };
     } else if let Some(time) = &channel.shown_by {
-        let delay =
-            between(&sale.time, time).map(|delay| format!("at most {delay} after it was recorded"));
+        let delay = between(&sale.time, time).map(|delay| format!("{delay} after it was recorded"));
         return Step::done(
             format!("{shop} showed the new quantity"),
             time,
@@ -115,9 +114,9 @@ fn told(channel: &ToldChannel, sale: &OrderEvent) -> Step {
         }
         Some(UpdateStatus::Refused) => ("bad", "refuses the update", why.as_str()),
         Some(UpdateStatus::Paused) => ("bad", "waits, because updating is stopped", why.as_str()),
-        Some(UpdateStatus::Shadow) => ("", "is not told", "stockraft is watching only."),
+        Some(UpdateStatus::Shadow) => ("", "is not updated", "stockraft is watching only."),
         Some(UpdateStatus::NotPushed | UpdateStatus::Shown) | None => {
-            ("", "is not told", "stockraft sends no quantities there.")
+            ("", "is not updated", "stockraft sends no quantities there.")
         }
     };
     let shop_page =

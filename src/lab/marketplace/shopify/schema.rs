@@ -12,7 +12,7 @@ const LIST_USUAL: u64 = 10;
 
 /// Types and their fields: `name(arguments):Type`. A field without a type is a scalar, `[Type]` is a list, and a
 /// `TypeConnection` has pages.
-const SCHEMA: [(&str, &str); 34] = [
+const SCHEMA: [(&str, &str); 35] = [
     (
         "QueryRoot",
         "inventoryItem(id):InventoryItem nodes(ids):[Node] order(id):Order \

@@ -20,10 +20,12 @@ use state::Key;
 use state::ledger::Movement;
 
 pub use bodies::Bodies;
+pub use confirmations::{ConfirmedPush, put_confirmations};
 pub use damage::ChainCheck;
 pub use names::SkuHistory;
 
 mod bodies;
+mod confirmations;
 mod damage;
 mod mover;
 mod names;
@@ -37,6 +39,7 @@ const MOVEMENTS: u8 = 1;
 const BODIES: u8 = 2;
 const ARRIVALS: u8 = 3;
 const NEEDED: u8 = 4;
+const CONFIRMATIONS: u8 = 5;
 /// The format byte under which movements are hashed. It never changes, or the chain would break at an upgrade. The
 /// fields are those of the oldest format that holds the movement, so a type that grows changes no hash.
 const CHAIN_FORMAT: u8 = 1;
@@ -238,7 +241,7 @@ impl History {
         let mut chain = ChainCheck::default();
         // Bodies can be deleted during the export. Export the `NEEDED` markers before the records: a record that
         // arrives without its marker would never be deleted by the receiver.
-        for kind in [MOVEMENTS, NEEDED, BODIES, ARRIVALS] {
+        for kind in [MOVEMENTS, NEEDED, BODIES, ARRIVALS, CONFIRMATIONS] {
             let end = through.saturating_add(1).to_be_bytes();
             let from = [&[kind][..], &0u64.to_be_bytes()].concat();
             for record in self.db.range(&from, &[&[kind][..], &end].concat()) {
@@ -320,7 +323,7 @@ fn arrivals_key(index: u64) -> Vec<u8> {
 
 fn is_key(key: &[u8]) -> bool {
     match key.split_first() {
-        Some((&(MOVEMENTS | ARRIVALS), index)) => index.len() == size_of::<u64>(),
+        Some((&(MOVEMENTS | ARRIVALS | CONFIRMATIONS), index)) => index.len() == size_of::<u64>(),
         Some((&(BODIES | NEEDED), index)) => index.len() == size_of::<u64>() + size_of::<u32>(),
         _ => false,
     }
