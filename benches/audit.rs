@@ -1,25 +1,23 @@
 //! Measures the processor time and the memory of an audit, and whether it delays sales. One node has a small Shopify store that
 //! sells, and a large `WooCommerce` shop that shows these sales while it is audited.
 //!
-//! `cargo bench --bench audit -- [LISTINGS]`. The large shop is a table in this program, because the simulated one searches all
-//! its items at each call.
+//! `cargo bench --bench audit -- [LISTINGS]`.
 
 #![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 #![expect(clippy::indexing_slicing, reason = "a bench may end when something is not there")]
 
+mod large_shop;
+
 use std::time::{Duration, Instant};
 
+use large_shop::{QUIET_CHANNEL, Quantities, sku};
 use marketplace::connect::shop_config;
-use marketplace::fake::{Fake, FakeRequest, reply_with};
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
 use serde_json::{Value, json};
-use testkit::{Cluster, Node, PATIENCE, SECRET};
-use tokio::sync::watch;
+use testkit::{Cluster, Node, PATIENCE};
 use tokio::time::{sleep, timeout};
 
 type Fallible<T> = Result<T, Box<dyn std::error::Error>>;
-/// The quantities of the large shop. Product `n + 1` has the SKU `n`.
-type Quantities = watch::Sender<Vec<i64>>;
 
 const UNITS: i64 = 1_000;
 const PAGE: usize = 100;
@@ -33,45 +31,6 @@ const LISTINGS: usize = 100_000;
 const SECONDS_MAX: f64 = 60.0;
 const MIB_MAX: u64 = 100;
 
-fn sku(n: usize) -> String {
-    format!("TEE-{n:07}")
-}
-
-/// The response of a shop with simple products and no orders.
-fn respond(quantities: &Quantities, request: &FakeRequest) -> Option<Value> {
-    let (path, query) = request.target.split_once('?').unwrap_or((&request.target, ""));
-    let parameter =
-        |name: &str| query.split('&').find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='));
-    let product = |id: usize| {
-        let units = *quantities.borrow().get(id - 1)?;
-        Some(json!({
-            "id": id, "type": "simple", "status": "publish", "sku": sku(id - 1), "manage_stock": true,
-            "name": format!("T-shirt of organic cotton, design {id}"), "stock_quantity": units, "backorders": "no",
-            "images": [{ "src": format!("https://shop.example/uploads/{id}.jpg") }],
-            "date_modified_gmt": "2026-01-01T00:00:00",
-        }))
-    };
-    let set = |row: &Value| {
-        let (id, units) =
-            (usize::try_from(row["id"].as_u64()?).ok()?, row["stock_quantity"].as_i64()?);
-        quantities.send_modify(|all| all[id - 1] = units);
-        product(id)
-    };
-    match (path.strip_prefix("/wp-json/wc/v3/products")?, parameter("include")) {
-        ("/batch", _) => Some(
-            json!({ "update": request.json()["update"].as_array()?.iter().map(set).collect::<Value>() }),
-        ),
-        ("", Some(ids)) => {
-            ids.replace("%2C", ",").split(',').map(|id| product(id.parse().ok()?)).collect()
-        }
-        ("", None) => {
-            let offset: usize = parameter("offset")?.parse().ok()?;
-            Some((offset + 1..=offset + PAGE).filter_map(product).collect())
-        }
-        (id, _) => product(id.strip_prefix('/')?.parse().ok()?),
-    }
-}
-
 #[tokio::main]
 async fn main() -> Fallible<()> {
     let size = std::env::args()
@@ -79,24 +38,15 @@ async fn main() -> Fallible<()> {
         .unwrap_or(LISTINGS)
         .max(SELLING);
     let quantities = Quantities::new(vec![UNITS; size]);
-    let served = quantities.clone();
-    let large = Fake::start(move |request| {
-        let body = respond(&served, &request).unwrap_or_else(|| json!([]));
-        std::future::ready(reply_with(200, body.to_string()))
-    })
-    .await;
+    let (_large, large_table) = large_shop::start("large", quantities.clone()).await;
     let items =
         (0..SELLING).zip(1..).map(|(n, listing)| ShopItem { sku: sku(n), listing, units: UNITS });
     let options =
         ShopOptions { items: items.collect(), ..ShopOptions::new("small", ShopKind::Shopify) };
     let small = SimulatedShop::start(options).await?;
-    let channel = "[[channel]]\nrate = { per_second = 1000, burst = 1000 }\n\
-                   poll = { every = \"1h\", products = \"0s\", audit = \"0s\" }\n";
     let tables = format!(
-        "[allocation]\nreconcile_every = \"1h\"\n{channel}{}{channel}name = \"large\"\nkind = \"woocommerce\"\n\
-         secrets = [\"{SECRET}\"]\napi = {{ base_url = \"{}\", consumer_key = \"ck_of_the_bench\", consumer_secret = \"{SECRET}\" }}\n",
-        shop_config(&small, ""),
-        large.url
+        "[allocation]\nreconcile_every = \"1h\"\n{QUIET_CHANNEL}{}{large_table}",
+        shop_config(&small, "")
     );
     let cluster = Cluster::with_tables(1, &tables).await;
     let node = &cluster.nodes[0];

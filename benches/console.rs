@@ -1,18 +1,21 @@
-//! Measures each page of the console on one node with many SKUs, listings and orders.
+//! Measures each page of the console on one node with many SKUs, two catalogues and many orders.
 //!
-//! `make bench-console` runs it for 100,000 SKUs, or for `SIZE`. The yardstick is `GET /v1/stock/{sku}`, which reads one SKU.
+//! `make bench-console` runs it for 100,000 SKUs, or for `SIZE`. The baseline is `GET /v1/stock/{sku}`, which reads one SKU.
 
 #![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
+
+mod large_shop;
 
 use std::error::Error;
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use large_shop::{Quantities, sku};
 use serde_json::{Value, json};
 use testkit::http::Http;
-use testkit::{CHANNEL, Cluster, Node, SECRET, TOKEN, orders};
-use tokio::time::sleep;
+use testkit::{Cluster, Node, TOKEN, orders};
+use tokio::time::{sleep, timeout};
 
 type Fallible<T> = Result<T, Box<dyn Error>>;
 
@@ -29,8 +32,10 @@ const ORDERS_TIME: Duration = Duration::from_secs(90);
 /// The timeout of an import, and of the first measurement of sales.
 const PATIENCE: Duration = Duration::from_secs(600);
 
-/// The pages below `/console/`.
-const PAGES: [&str; 42] = [
+/// The parts that a page loads with a `POST`.
+const PARTS: [&str; 2] = ["overview/sales", "overview/value"];
+/// The pages below `/console/`. `ROWS` stands for a full page of selected SKUs.
+const PAGES: [&str; 44] = [
     "stock",
     "stock?filter=out",
     "stock?filter=low",
@@ -58,16 +63,18 @@ const PAGES: [&str; 42] = [
     "reorder?days=90",
     "reorder/purchase",
     "stock?location=main",
-    "stock/edit?sku=SKU-0000007",
+    "stock/edit?ROWS",
+    "stock/transfer?ROWS",
+    "help",
     "people",
     "overview",
     "settings",
     "changes",
     "changes/change?id=CHANGE",
     "channels",
-    "channels/channel?channel=north",
-    "channels/link?channel=north",
-    "channels/live?channel=north",
+    "channels/channel?channel=south",
+    "channels/link?channel=south",
+    "channels/live?channel=south",
     "channels/connect",
     "audit",
     "rules",
@@ -75,17 +82,9 @@ const PAGES: [&str; 42] = [
     "system/topic?topic=labels",
 ];
 
-fn sku(n: u64) -> String {
-    format!("SKU-{n:07}")
-}
-
 /// The units of a SKU before its order, which takes two.
 const fn units(n: u64) -> u64 {
     if n.is_multiple_of(RARE) { 1 } else { 2 + n % 90 }
-}
-
-const fn is_linked(n: u64) -> bool {
-    n % RARE != 1
 }
 
 fn name(n: u64) -> String {
@@ -117,22 +116,22 @@ async fn import(
 
 async fn stock_up(node: &Node, size: u64) -> Fallible<()> {
     import(node, "/v1/imports/stock", "on_hand", size, |n| units(n).to_string()).await?;
-    let texts = |n| format!("{},2{:011}{}", name(n), n, n % 10);
-    import(node, "/v1/imports/skus", "name,barcode", size, texts).await?;
+    let texts = |n| format!("{},2{:011}{},{}.50", name(n), n, n % 10, n % 40);
+    import(node, "/v1/imports/skus", "name,barcode,cost", size, texts).await?;
     let order = "/v1/imports/receipt?reference=PO-1";
     import(node, order, "expected", size.min(200), |_| "50".into()).await?;
-    let linked: Vec<u64> = (0..size).filter(|n| is_linked(*n)).collect();
-    for some in linked.chunks(500) {
-        let both = |n: &u64| {
-            [CHANNEL, "south"].map(
-                |channel| json!({ "sku": sku(*n), "channel": channel, "id": (n + 1).to_string() }),
-            )
-        };
-        let body = json!({ "listings": some.iter().flat_map(both).collect::<Vec<Value>>() });
-        node.call("POST", "/v1/listings", Some(&body)).await?;
-    }
     node.call("PUT", "/v1/topics/labels", Some(&json!({}))).await?;
     Ok(())
+}
+
+/// Waits until so many listings are linked, and all show their quantities.
+async fn await_shops(node: &Node, listings: u64) {
+    let is_busy = |channel: &Value| channel.get("backlog") != Some(&json!(0));
+    while node.get("/v1/audits").await.pointer("/verification/listings") != Some(&json!(listings))
+        || node.list("/v1/channels", 100).await.iter().any(is_busy)
+    {
+        sleep(Duration::from_secs(2)).await;
+    }
 }
 
 /// Sends an order for each SKU, and waits until sales are measured. Returns the number of orders.
@@ -176,9 +175,11 @@ struct Measurement {
 
 async fn measure(node: &Node, path: &str, header: (&str, &str)) -> Fallible<Measurement> {
     let (mut times, mut status, mut bytes) = ([Duration::ZERO; REQUESTS], 0, 0);
+    let method = if PARTS.iter().any(|part| path.ends_with(part)) { "POST" } else { "GET" };
     for time in &mut times {
         let began = Instant::now();
-        let answer = node.api("GET", path, &[header], "").await?;
+        let answer =
+            node.api(method, path, &[header, ("sec-fetch-site", "same-origin")], "").await?;
         *time = began.elapsed();
         (status, bytes) = (status.max(answer.status), bytes.max(answer.body.len()));
     }
@@ -199,12 +200,14 @@ async fn measure_pages(node: &Node) -> Fallible<usize> {
     let authorization = format!("Bearer {TOKEN}");
     let plain =
         measure(node, "/v1/stock/SKU-0000007", ("authorization", &authorization)).await?.median;
-    println!("the yardstick takes {:.2} ms\n", plain.as_secs_f64() * 1e3);
-    println!("{:44} median ms  slowest ms     bytes  yardsticks", "page");
+    println!("the baseline takes {:.2} ms\n", plain.as_secs_f64() * 1e3);
+    println!("{:44} median ms  slowest ms     bytes   baselines", "page");
     let mut failed = 0;
-    for page in PAGES.map(|page| page.replace("CHANGE", &change.to_string())) {
+    let rows: Vec<String> = (0..50).map(|n| format!("sku={}", sku(n))).collect();
+    for page in PAGES.iter().chain(&PARTS) {
+        let path = page.replace("CHANGE", &change.to_string()).replace("ROWS", &rows.join("&"));
         let Measurement { status, median, slowest, bytes } =
-            measure(node, &format!("/console/{page}"), ("cookie", cookie)).await?;
+            measure(node, &format!("/console/{path}"), ("cookie", cookie)).await?;
         let marks = [
             (status != 200).then(|| format!("  status {status}")),
             (median > TIME_MAX).then(|| "  too slow".into()),
@@ -223,17 +226,22 @@ async fn measure_pages(node: &Node) -> Fallible<usize> {
 #[tokio::main]
 async fn main() -> Fallible<()> {
     let size = std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(SIZE_DEFAULT);
+    let listed = size - size / RARE;
+    let shown = || Quantities::new((0..listed).map(|n| units(n).cast_signed()).collect());
+    let (_south, south) = large_shop::start("south", shown()).await;
+    let (_west, west) = large_shop::start("west", shown()).await;
     let cluster = Cluster::start(1, |node| {
         node.http = Http::patient(PATIENCE);
         node.more = format!(
-            "[[channel]]\nname = \"south\"\nkind = \"shopify\"\nsecrets = [\"{SECRET}\"]\n\
-             [allocation]\nmeasure_every = \"10s\"\n"
+            "{south}{west}[allocation]\nmeasure_every = \"10s\"\nreconcile_every = \"1h\"\n"
         );
     })
     .await;
     let node = cluster.nodes.first().ok_or("no node")?;
     stock_up(node, size).await?;
-    println!("{size} SKUs with two listings each, {} orders", sell(node, size).await?);
+    timeout(PATIENCE, await_shops(node, 2 * listed)).await?;
+    println!("{size} SKUs in two catalogues, {} orders", sell(node, size).await?);
+    timeout(PATIENCE, await_shops(node, 2 * listed)).await?;
     match measure_pages(node).await? {
         0 => Ok(()),
         failed => Err(format!("{failed} pages were not answered with 200").into()),
