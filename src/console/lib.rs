@@ -10,12 +10,14 @@
 //! | `reply` | the answers of a view, and the frame around a page |
 //! | `login`, `access`, `sessions` | signing in, the check against other sites, and actions that count once |
 //! | `filters` | numbers, times, names and addresses in templates |
+//! | `guide` | the merchant's guide, which **Help** shows |
 //! | `assets`, `static/` | the style and the script. `console.js` lists the attributes that templates can use |
 #![forbid(unsafe_code)]
 
 mod access;
 mod assets;
 mod filters;
+mod guide;
 mod login;
 mod reply;
 mod sessions;

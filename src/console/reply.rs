@@ -13,7 +13,7 @@ use model::access::TokenDetails;
 use model::problem::{InputError, ProblemParameters, RequestOption};
 
 /// The links of the frame: the first part of the path, and the label.
-const SECTIONS: [(&str, &str); 14] = [
+pub(crate) const SECTIONS: [(&str, &str); 14] = [
     ("stock", "Stock"),
     ("attention", "Needs attention"),
     ("orders", "Orders"),

@@ -56,7 +56,7 @@ test("a correction counts once, under the token's name, even if its answer is lo
   await inspect(page, "stock-editing");
   await page.route("**/stock/correct", (route) => route.fetch({ headers: { ...route.request().headers(), "sec-fetch-site": "same-origin" } }).then(() => route.abort()), { times: 1 });
   await save(page, "MUG").click();
-  await sees(page, "The server did not answer");
+  await sees(page, "The server did not respond");
   await node.run("stock", "receive", "MUG", "5");
   await save(page, "MUG").dblclick();
   await sees(page, "MUG has 1,005 on hand now");
@@ -147,7 +147,7 @@ test("a count outlasts a reload, a lost majority and the end of its session", as
   assert.equal(await reader.getByLabel("On hand of CUP").inputValue(), "99");
   await reader.close();
   await node.kill();
-  await sees(page, "The server does not answer");
+  await sees(page, "The server does not respond");
   await Promise.all([node.restart(), other.restart()]);
   await page.getByLabel("Token").fill(TOKENS.clerk);
   await page.getByRole("button", { name: "Sign in" }).click();

@@ -133,7 +133,7 @@ fn compare(
         } else {
             reading.hints.insert(Hint::Delivery);
             return Err(format!(
-                "{so_far}. Say whether this is a further delivery, or the corrected total, which cannot be below {others}"
+                "{so_far}. Say whether this is another partial receipt, or the corrected total, which cannot be below {others}"
             ));
         }
     }
@@ -240,7 +240,7 @@ fn lacking(
         Ok(lacking)
     } else {
         Err(format!(
-            "it lacks {} of the last file. Say whether it is a further delivery, or corrects that file",
+            "it lacks {} of the last file. Say whether it is another partial receipt, or corrects that file",
             counted(count(lacking.len()), "line")
         ))
     }

@@ -122,7 +122,7 @@ async function refresh() {
     fault = page?.querySelector("#refusal p")?.textContent ?? "";
   } catch (error) {
     if (error.isSignedOut) askToSignIn();
-    fault = error.isSignedOut ? "Your session has ended." : "The server does not answer.";
+    fault = error.isSignedOut ? "Your session has ended." : "The server does not respond.";
   }
   const text = fault && `This page is no longer up to date. ${fault}`;
   if (byId("offline").textContent !== text) Object.assign(byId("offline"), { textContent: text, hidden: !text });
@@ -148,7 +148,7 @@ async function signIn(form) {
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   const body = new URLSearchParams({ ...Object.fromEntries(new FormData(form)), zone, offset: -new Date().getTimezoneOffset() });
   const answer = await fetch(form.action, { method: "POST", body }).catch(() => null);
-  const refusal = answer ? parse(await answer.text()).querySelector("p")?.textContent : "The server does not answer.";
+  const refusal = answer ? parse(await answer.text()).querySelector("p")?.textContent : "The server does not respond.";
   form.querySelector(".refused").textContent = refusal ?? "";
   if (!answer?.ok) return;
   if (form.id === "join") return location.replace("/console/stock");
@@ -236,7 +236,7 @@ async function act(form, button, isQuiet = false) {
     refusedForm = origin;
     messages.replaceChildren(page.querySelector(".message"));
   } else {
-    say("The server did not answer. Your input is kept: try again, and it counts once. If a file has changed, choose it again.", true);
+    say("The server did not respond. Your input is kept: try again, and it counts once. If a file has changed, choose it again.", true);
   }
 }
 

@@ -21,6 +21,7 @@ mod changes;
 mod channels;
 mod count;
 mod files;
+mod help;
 mod orders;
 mod overview;
 mod people;
@@ -47,7 +48,7 @@ struct Route {
     view: View,
 }
 
-const ROUTES: [&[Route]; 14] = [
+const ROUTES: [&[Route]; 15] = [
     stock::ROUTES,
     attention::ROUTES,
     orders::ROUTES,
@@ -62,6 +63,7 @@ const ROUTES: [&[Route]; 14] = [
     people::ROUTES,
     settings::ROUTES,
     system::ROUTES,
+    help::ROUTES,
 ];
 
 /// The view of an address.
