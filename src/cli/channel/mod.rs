@@ -71,7 +71,7 @@ pub(super) enum ChannelCommand {
     /// Changes the given settings of a channel.
     #[command(after_help = "Example:\n  stockraft channel set ebay --rate 0.5 --per-day 5000")]
     Set(manage::SetArgs),
-    /// Sets all listings of a channel to 0, and then removes it. This cannot be undone.
+    /// Removes a channel, and either sets its listings to 0 or leaves them. This cannot be undone.
     #[command(after_help = "Example:\n  stockraft channel remove ebay")]
     Remove(manage::RemoveArgs),
     /// Stops selling on a channel: its listings go to 0, and the other channels get its share.

@@ -1,4 +1,4 @@
-//! Promise: the commands in the README, and the workers for curl, Python and Node in `docs/use/queue.md`, do what the
+//! Promise: the commands in `docs/use/api.md`, and the workers for curl, Python and Node in `docs/use/queue.md`, do what the
 //! text says.
 
 use serde_json::json;
@@ -15,13 +15,13 @@ fn program<'a>(page: &'a str, section: &str, language: &str) -> &'a str {
 
 // If the first commands that new users copy fail, they stop reading.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_first_webhook_of_the_readme_is_booked() {
+async fn the_first_webhook_of_the_manual_is_recorded() {
     if skip::lacks(&["openssl", "curl"]) {
         return;
     }
     let cluster = Cluster::start(1, |_| ()).await;
     let node = &cluster.nodes[0];
-    let program = program(include_str!("../../../README.md"), "Send a first webhook", "sh");
+    let program = program(include_str!("../../../docs/use/api.md"), "Send a first webhook", "sh");
     let its_url = "http://127.0.0.1:8080/webhooks/demo";
     assert!(program.contains(its_url), "{program}");
     let url = format!("http://127.0.0.1:{}/webhooks/{CHANNEL}", node.ports[0]);
