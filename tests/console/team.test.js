@@ -1,9 +1,11 @@
 // Promise: a team runs its second week in the browser, from the link that the first start prints. Each task begins on the home
-// page, needs at most six clicks, and is judged by what the shop shows.
+// page, needs at most six clicks, and is judged by what the shop shows. The rarer tasks are in upkeep.test.js.
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
-import { after, before, test } from "node:test";
-import { Node, Shop, browse, eventually, file, inspect, mailServer, sees, stop } from "./world.js";
+import { after, before } from "node:test";
+import {
+  Node, Shop, actAs, browse, click, eventually, field, file, fill, follow, inspect, mailServer, page, people, press, scan, sees, stop, task,
+} from "./world.js";
 
 const PASSWORD = "correct horse";
 const BARCODE = "4006381333931";
@@ -11,8 +13,7 @@ const mails = [];
 const smtp = mailServer(mails);
 const supplier = createServer((_, answer) => answer.end("sku,on_hand\nSIM-006,500\n"));
 const host = (server) => `127.0.0.1:${server.address().port}`;
-const people = {};
-let node, shop, page, clicks;
+let node, shop;
 
 before(async () => {
   await Promise.all([smtp, supplier].map((server) => new Promise((resolve) => server.listen(0, "127.0.0.1", resolve))));
@@ -22,39 +23,7 @@ before(async () => {
 });
 after(() => stop().then(() => [smtp, supplier].forEach((server) => server.close())));
 
-const field = (name) => page.getByLabel(name).first();
 const level = async (sku, location) => (await node.api("GET", `/v1/stock/${sku}`)).locations[location].on_hand;
-
-async function click(target) {
-  clicks += 1;
-  await target.click();
-}
-const press = (name) => click(page.getByRole("button", { name }).first());
-const follow = (name) => click(page.getByRole("link", { name }).first()).then(() => page.waitForLoadState());
-
-/** Fills in a form. That takes one click, since Tab reaches the further fields. */
-async function fill(values) {
-  clicks += 1;
-  for (const [name, text] of Object.entries(values)) await field(name).fill(text);
-}
-
-async function scan(...codes) {
-  for (const code of codes) await field("Scan").fill(code).then(() => page.keyboard.press("Enter"));
-}
-
-// The tasks build on each other, so one that fails ends the week.
-let isOnTrack = true;
-
-function task(person, name, steps) {
-  test(`${person}: ${name}`, async () => {
-    assert.ok(isOnTrack, "an earlier task has failed");
-    [isOnTrack, page, clicks] = [false, people[person], 0];
-    await page.goto("stock");
-    await steps();
-    assert.ok(clicks <= 6, `${clicks} clicks`);
-    isOnTrack = true;
-  });
-}
 
 task("Ann", "become the owner, once", async () => {
   for (const [name, outcome] of [["Ann", "Add a product"], ["Eve", "This link was used"]]) {
@@ -73,7 +42,7 @@ task("Ann", "give a login", async () => {
   await press("Create the link");
   await people.Ben.goto(await field("Link").inputValue());
   await inspect(page, "people");
-  page = people.Ben;
+  actAs("Ben");
   await fill({ "New password": PASSWORD });
   await press("Save and sign in");
   await sees(page, "Ben <b>Ö Sign out");
@@ -146,8 +115,15 @@ task("Ann", "set up backups and a token", async () => {
   await inspect(page, "settings");
 });
 
+task("Ann", "add a second warehouse", async () => {
+  await follow("Locations");
+  await fill({ "New location": "outlet" });
+  await press("Add");
+  await field("Kind of outlet").waitFor();
+  await inspect(page, "new-location");
+});
+
 task("Ann", "order what runs out, and receive it", async () => {
-  await node.api("PUT", "/v1/location-kinds/outlet", { kind: "own" });
   await follow("Reorder");
   await follow("New purchase order");
   await fill({ Supplier: "Acme", Due: "2031-01-31" });
@@ -158,17 +134,33 @@ task("Ann", "order what runs out, and receive it", async () => {
   await shop.shows({ "SIM-003": 30 });
 });
 
-task("Ben", "transfer, and receive the transfer", async () => {
+task("Ben", "send a transfer", async () => {
   await click(field("Select SIM-002"));
   await press("Transfer selected");
   await page.waitForURL("**/stock/transfer?*");
-  await fill({ "Units of SIM-002": "5" });
+  await fill({ "Units of SIM-002": "5", Reference: "T-1" });
   await inspect(page, "transfer");
   await press("Send the transfer");
   await sees(page, "is on its way to outlet");
+  await shop.shows({ "SIM-002": 7 });
+});
+
+task("Ben", "receive a part of the transfer", async () => {
+  await follow("Receive");
+  await follow("T-1");
+  await sees(page, /On the way .*T-1 .*outlet 5/);
   await inspect(page, "incoming");
+  await fill({ List: "SIM-002 2" });
+  await press("Show the differences");
+  await press("Apply");
+  await eventually(async () => assert.equal(await level("SIM-002", "outlet"), 2));
+});
+
+task("Ben", "receive the rest of the transfer", async () => {
+  await follow("Receive");
+  await follow("T-1");
   await press("All arrived");
-  await sees(page, "Received: 5 units");
+  await sees(page, "Received: 3 units");
   await shop.shows({ "SIM-002": 7 });
   await follow(/^Stock$/);
   await field("Location").selectOption("outlet");
@@ -197,6 +189,7 @@ task("Ann", "add a supplier's feed", async () => {
   await eventually(async () => assert.equal(await level("SIM-006", "acme"), 500));
   await inspect(page, "feeds");
   assert.equal((await node.api("GET", "/v1/stock/SIM-006")).sellable, 0);
+  await shop.shows({ "SIM-006": 0 });
 });
 
 task("Ann", "see the sales and the stock's value", async () => {
@@ -246,14 +239,30 @@ task("Ben", "count a shelf that Ann counts later", async () => {
   await scan("SIM-001 9");
   const scanned = Number((await page.locator("[name=line_times]").inputValue()).split(",")[0]);
   await eventually(() => assert.ok(Date.now() > scanned));
-  page = people.Ann;
+  actAs("Ann");
   await page.goto("stock?search=SIM-001");
   await fill({ "On hand of SIM-001": "8", Reason: "Counted" });
   await press("Save");
   await shop.shows({ "SIM-001": 8 });
-  page = people.Ben;
+  actAs("Ben");
   await press("Show the differences");
   await sees(page, /1 row will be left out.*counted later/);
+});
+
+task("Ann", "replace a lost password", async () => {
+  await people.Ben.context().clearCookies();
+  await follow("People");
+  await click(page.getByRole("row", { name: "Ben" }).getByRole("button", { name: "New password link" }));
+  await people.Ben.goto(await field("Link").inputValue());
+  actAs("Ben");
+  await inspect(page, "new-password");
+  await fill({ "New password": "another horse" });
+  await press("Save and sign in");
+  await sees(page, "Ben <b>Ö Sign out");
+  await page.waitForLoadState();
+  await fill({ "On hand of SIM-001": "+1", Reason: "Found" });
+  await press("Save");
+  await shop.shows({ "SIM-001": 9 });
 });
 
 task("Ann", "revoke a login", async () => {

@@ -2,11 +2,13 @@
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer as createHttpServer } from "node:http";
 import { createRequire } from "node:module";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
+import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { chromium } from "playwright-core";
@@ -77,6 +79,16 @@ export const mailServer = (mails) => createServer((socket) => {
     socket.write(mail ? "354 go on\r\n" : "250 ok\r\n");
   });
 });
+
+/** Starts a chat service that adds each message to a list, and returns the URL of its webhook. */
+export async function chatWebhook(messages) {
+  const server = createHttpServer(async (request, response) => {
+    messages.push(Buffer.concat(await request.toArray()).toString());
+    response.setHeader("connection", "close").end("ok");
+  });
+  await new Promise((resolve) => server.unref().listen(0, "127.0.0.1", resolve));
+  return `http://127.0.0.1:${server.address().port}/hook-secret`;
+}
 
 export class Node {
   token = TOKENS.owner;
@@ -224,7 +236,7 @@ export async function inspect(page, name) {
     await page.setViewportSize({ width, height: 900 });
     await page.emulateMedia({ colorScheme });
     const found = await page.evaluate(async () => {
-      const { violations } = await axe.run({ resultTypes: ["violations"] });
+      const { violations } = await window.axe.run({ resultTypes: ["violations"] });
       const faults = violations.map(({ id, nodes }) => `${id}: ${nodes[0].html.slice(0, 200)}`);
       return document.documentElement.scrollWidth > innerWidth ? [...faults, "it scrolls sideways"] : faults;
     });
@@ -234,4 +246,51 @@ export async function inspect(page, name) {
     }
     assert.deepEqual([...found, ...page.faults], [], `${name} at ${width} pixels: ${[...found, ...page.faults].join("\n")}`);
   }
+}
+
+const CLICKS_MAX = 6;
+let clicks = 0;
+let isOnTrack = true;
+
+/** The page of each person, by name. */
+export const people = {};
+/** The page on which `field`, `press`, `follow`, `fill` and `scan` act. */
+export let page;
+
+export function actAs(person) {
+  page = people[person];
+}
+
+/** A test that begins on the home page and limits its clicks. Tasks build on each other, so a failure ends the file. */
+export function task(person, name, steps, clicksMax = CLICKS_MAX) {
+  test(`${person}: ${name}`, async (context) => {
+    assert.ok(isOnTrack, "an earlier task has failed");
+    [isOnTrack, clicks] = [false, 0];
+    actAs(person);
+    await page.goto("stock");
+    await steps();
+    context.diagnostic(`clicks: ${clicks}`);
+    assert.ok(clicks <= clicksMax, `${clicks} clicks`);
+    assert.deepEqual(page.faults, []);
+    isOnTrack = true;
+  });
+}
+
+export async function click(target) {
+  clicks += 1;
+  await target.click();
+}
+
+export const field = (name) => page.getByLabel(name).locator("visible=true").first();
+export const press = (name) => click(page.getByRole("button", { name }).first());
+export const follow = (name) => click(page.getByRole("link", { name }).first()).then(() => page.waitForLoadState());
+
+/** Fills in a form. That takes one click, since Tab reaches the further fields. */
+export async function fill(values) {
+  clicks += 1;
+  for (const [name, text] of Object.entries(values)) await field(name).fill(text);
+}
+
+export async function scan(...codes) {
+  for (const code of codes) await field("Scan").fill(code).then(() => page.keyboard.press("Enter"));
 }
