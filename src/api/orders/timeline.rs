@@ -144,8 +144,7 @@ struct BookingSearch<'a> {
 impl BookingSearch<'_> {
     fn way(&self) -> Result<OrderWay, HistoryError> {
         let (data, mut entries) = (&self.frozen.data, BTreeSet::new());
-        let mut times = BTreeSet::new();
-        let complete = self.walk_back(&mut entries, &mut times)?;
+        let complete = self.walk_back(&mut entries)?;
         if !complete {
             entries.extend(self.first_entry()?);
         }
@@ -161,12 +160,9 @@ impl BookingSearch<'_> {
             sold_at = sold_at.or(sale.map(|sale| (index, sale.time)));
             events.extend(self.events(index, own)?);
         }
-        let next = |time: Millis| {
-            if complete { times.range(time + 1..).next().copied() } else { Some(time) }
-        };
         let channels = sold_at.map(|(index, time)| {
             let (channel, skus) = (self.place.0.as_str(), self.skus());
-            let sale = RecordedSale { channel, skus, index, time, next_movement: next(time) };
+            let sale = RecordedSale { channel, skus, index, time };
             sale.updates(self.frozen, self.history)
         });
         let channels = channels.transpose()?.unwrap_or_default();
@@ -196,12 +192,8 @@ impl BookingSearch<'_> {
         self.order.placed_at().min(self.order.touched).saturating_sub(CLOCK_AHEAD_MS)
     }
 
-    /// Collects the log entries with the order's movements, and the times of all movements on the way. Returns false if it has given up.
-    fn walk_back(
-        &self,
-        entries: &mut BTreeSet<u64>,
-        times: &mut BTreeSet<Millis>,
-    ) -> Result<bool, HistoryError> {
+    /// Collects the log entries with the order's movements. Returns false if it has given up.
+    fn walk_back(&self, entries: &mut BTreeSet<u64>) -> Result<bool, HistoryError> {
         let (mut walked, earliest) = (0, self.earliest());
         for sku in self.skus() {
             let (names, mut is_sold) = (self.frozen.data.history_names(sku), false);
@@ -214,7 +206,6 @@ impl BookingSearch<'_> {
                     is_sold |= movement.kind == MovementKind::Sale;
                     entries.insert(index);
                 }
-                times.insert(movement.time);
                 walked += 1;
                 if walked == WALKED_MAX {
                     return Ok(false);

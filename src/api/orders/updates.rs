@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use state::Millis;
 use state::channel::Channel;
+use state::limits::HOUR_MS;
 use state::listing::Listing;
 
 use super::delivery_status::{concerned, shown_since};
@@ -22,8 +23,6 @@ pub(super) struct RecordedSale<'a> {
     /// Its log index.
     pub(super) index: u64,
     pub(super) time: Millis,
-    /// The time of the next movement of its SKUs.
-    pub(super) next_movement: Option<Millis>,
 }
 
 /// A listing that shows the sold stock.
@@ -49,7 +48,11 @@ impl RecordedSale<'_> {
                 let Some(channel) = data.channels.get(name).filter(|_| self.channel != name) else {
                     continue;
                 };
-                let list = if listing.known_at() >= self.time { &mut pushed } else { &mut updates };
+                let may_be_pushed = channel.definition.pushes
+                    && !channel.definition.shadow
+                    && !listing.uncounted
+                    && listing.known_at() >= self.time;
+                let list = if may_be_pushed { &mut pushed } else { &mut updates };
                 let progress = Progress::of(channel, listing, self.time, data.now);
                 list.push(ListingUpdate { channel: name.into(), sku: sku.to_string(), progress });
             }
@@ -62,8 +65,7 @@ impl RecordedSale<'_> {
         }
         let mut channels: Vec<_> = slowest.into_iter().collect();
         channels.sort_by(|(_, one), (_, other)| one.cmp(other));
-        let told =
-            |(channel, progress): (String, Progress)| progress.told(&channel, self.next_movement);
+        let told = |(channel, progress): (String, Progress)| progress.told(&channel);
         Ok(channels.into_iter().map(told).collect())
     }
 
@@ -74,8 +76,8 @@ impl RecordedSale<'_> {
         frozen: &Frozen,
         history: &History,
     ) -> Result<Vec<ListingUpdate>, HistoryError> {
-        // A record names no listing. Of several with one SKU, a refused or waiting one must stay open.
-        open.sort_by(|one, other| one.progress.cmp(&other.progress));
+        // A record names no listing. Of several with one SKU, those with a confirmed push take the records.
+        open.sort_by_key(|update| !matches!(update.progress, Progress::Shown(_)));
         let (mut found, mut read) = (Vec::new(), 0);
         for pushes in history.confirmations(self.index, frozen.index) {
             if open.is_empty() || read >= PUSHES_MAX {
@@ -83,6 +85,10 @@ impl RecordedSale<'_> {
             }
             let pushes = pushes?;
             read += pushes.len();
+            if pushes.first().is_some_and(|push| push.time > self.time + HOUR_MS) {
+                // These needed no push, so no record would end the search.
+                found.extend(open.extract_if(.., |update| update.progress == Progress::Unchanged));
+            }
             for push in
                 pushes.iter().filter(|push| push.revision > self.index && push.since <= self.time)
             {
@@ -135,9 +141,8 @@ impl Progress {
         }
     }
 
-    fn told(self, channel: &str, next_movement: Option<Millis>) -> ToldChannel {
-        let moved_again =
-            matches!((&self, next_movement), (Self::Shown(shown), Some(moved)) if moved <= *shown);
+    fn told(self, channel: &str) -> ToldChannel {
+        let moved_again = matches!(self, Self::Shown(_));
         let (status, shown_by, why) = match self {
             Self::Unchanged => (UpdateStatus::Unchanged, None, None),
             Self::Confirmed(time) | Self::Shown(time) => {

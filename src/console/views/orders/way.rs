@@ -57,10 +57,9 @@ pub(super) fn steps(way: &OrderWay) -> Vec<Step> {
             Some(OrderStatus::History) => "The units had left before the order was imported.",
             _ => "No units were recorded as sold under this order.",
         };
-        steps.insert(
-            1,
-            Step { title: "No sale on record".into(), detail: detail.into(), ..Step::default() },
-        );
+        let is_copy = order.status == OrderStatus::SameSale;
+        let title = if is_copy { "Recorded with the original order" } else { "No sale on record" };
+        steps.insert(1, Step { title: title.into(), detail: detail.into(), ..Step::default() });
     }
     steps
 }
@@ -91,8 +90,10 @@ fn booking(event: &OrderEvent) -> Step {
 fn told(channel: &ToldChannel, sale: &OrderEvent) -> Step {
     let (shop, why) = (&channel.channel, isolated(channel.why.as_deref().unwrap_or_default()));
     if channel.moved_again {
-        let (title, detail) =
-            (format!("{shop} showed the new quantity"), "It has been updated again since.".into());
+        let (title, detail) = (
+            format!("{shop} showed the new quantity"),
+            "The time of this update is not on record.".into(),
+        );
         return Step { tone: "good", title, detail, ..Step::default() };
     } else if let Some(time) = &channel.shown_by {
         let delay = between(&sale.time, time).map(|delay| format!("{delay} after it was recorded"));
