@@ -6,7 +6,9 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use marketplace::history::ExpectedByLine;
-use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop, Warehouse, amazon, sqs};
+use marketplace::{
+    ShopItem, ShopKind, ShopOptions, SimulatedShop, Warehouse, amazon, sqs, walmart,
+};
 use serde_json::{Map, Value, json};
 
 use super::nodes::Nodes;
@@ -125,11 +127,16 @@ impl DemoShops {
         let mut text = String::new();
         for (n, shop) in self.shops.iter().enumerate() {
             let home = n % demo.regions.len().max(1) + 1;
+            let mut section = shop_config(shop, webhooks);
+            if shop.options().kind == ShopKind::Walmart {
+                // Its orders name this ship node, which would be reported as unknown.
+                let api = format!("api = {{ location_id = \"{}\",", walmart::SHIP_NODE);
+                section = section.replace("api = {", &api);
+            }
             // Writing to a String cannot fail.
             let _ = write!(
                 text,
-                "\n[[channel]]\n{}{poll}home = {home}\nrate = {{ per_second = 20, burst = 40 }}\n",
-                shop_config(shop, webhooks)
+                "\n[[channel]]\n{section}{poll}home = {home}\nrate = {{ per_second = 20, burst = 40 }}\n"
             );
         }
         text
