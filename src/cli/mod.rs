@@ -147,7 +147,7 @@ enum CliCommand {
     #[command(after_help = "Example:\n  stockraft report --day 2026-12-31 --export value.csv")]
     Report(report::ReportArgs),
     /// Manages console users, and recovers a lost login.
-    #[command(after_help = "Example:\n  stockraft user invite Anna --role owner")]
+    #[command(after_help = "Example:\n  stockraft user invite NAME --role owner")]
     User(user::UserArgs),
     /// Manages email, chat, backup and API token settings.
     #[command(after_help = "Example:\n  stockraft setting list")]

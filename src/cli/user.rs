@@ -25,19 +25,19 @@ enum UserCommand {
     #[command(after_help = "Example:\n  stockraft user list")]
     List,
     /// Adds a user, and prints the link with which they set their password.
-    #[command(after_help = "Example:\n  stockraft user invite 'Ben Okafor' --role warehouse")]
+    #[command(after_help = "Example:\n  stockraft user invite NAME --role warehouse")]
     Invite(NameAndRole),
     /// Changes a user's role.
-    #[command(after_help = "Example:\n  stockraft user set 'Ben Okafor' --role manager")]
+    #[command(after_help = "Example:\n  stockraft user set NAME --role manager")]
     Set(NameAndRole),
     /// Prints a new link for a user who has lost their password or invitation.
-    #[command(after_help = "Example:\n  stockraft user reset Anna")]
+    #[command(after_help = "Example:\n  stockraft user reset NAME")]
     Reset {
         /// The user's name.
         name: String,
     },
     /// Removes a user, and signs them out everywhere.
-    #[command(after_help = "Example:\n  stockraft user remove 'Ben Okafor'")]
+    #[command(after_help = "Example:\n  stockraft user remove NAME")]
     Remove {
         /// The user's name.
         name: String,

@@ -2,6 +2,9 @@
 
 use pulldown_cmark::{Event, Parser, Tag, TagEnd, html};
 
+/// The start of a page's last paragraph. The binary lacks the pages that it links to.
+const MANUAL_LINKS: &str = "\nMore in the manual:";
+
 /// One task of the guide.
 pub(crate) struct GuidePage {
     /// The name of its text and of its picture, without the extension.
@@ -55,7 +58,8 @@ impl GuidePage {
     /// Renders the page. A link to another part of the manual becomes plain text.
     pub(crate) fn html(&self) -> String {
         let mut is_linked = false;
-        let events = Parser::new(self.markdown).filter_map(|mut event| {
+        let markdown = self.markdown.split(MANUAL_LINKS).next().unwrap_or_default();
+        let events = Parser::new(markdown).filter_map(|mut event| {
             match &mut event {
                 Event::Start(Tag::Image { dest_url, .. }) => {
                     *dest_url =

@@ -107,9 +107,9 @@ task("Ann", "receive a part, from a scanner that types a comma", async () => {
   await click(field("Scan"));
   await scan("SIM-002,3", "SIM-002");
   await sees(page, /SIM-002\)? 4 Take back/);
-  await inspect(page, "partial-receipt");
   await press("Show the differences");
   await sees(page, "6 open");
+  await inspect(page, "partial-receipt");
   await press("Apply");
   await shop.shows({ "SIM-002": 29, "SIM-003": 25 });
 });

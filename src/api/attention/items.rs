@@ -36,7 +36,7 @@ pub(super) fn group(kind: AttentionKind) -> AttentionGroup {
         AttentionKind::FeedFailing => ("Feeds that fail", "feed list"),
         AttentionKind::UnfinishedChange => ("Interrupted changes", "change undo ID"),
         AttentionKind::OpenOrder => ("Orders that stay open", "order close CHANNEL ORDER"),
-        AttentionKind::ErpDelivery => ("Delivery orders that wait in the ERP", "order list --waiting"),
+        AttentionKind::ErpDelivery => ("Orders to finish in a shop or the ERP", "order list --waiting"),
         AttentionKind::Unlinked => ("Listings without a link", "channel listings CHANNEL --unlinked"),
         AttentionKind::Uncounted => ("Stock that was never counted", "stock import FILE"),
         AttentionKind::Backorders => ("Listings that keep selling at 0", "channel backorders CHANNEL"),

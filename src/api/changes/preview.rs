@@ -317,7 +317,7 @@ fn summary(preview: &Preview, others: [Option<String>; 5]) -> String {
         listings("removed", |of| of.removed),
         listings("to 0", |of| of.to_zero),
         listings("newly on sale", |of| of.on_sale),
-        listings("with another quantity", |of| of.changed - of.to_zero - of.on_sale),
+        listings("with a new quantity", |of| of.changed - of.to_zero - of.on_sale),
     ];
     let parts: Vec<String> = stock.into_iter().chain(others).chain(parts).flatten().collect();
     if parts.is_empty() {

@@ -38,7 +38,7 @@
       const [sku, other] = meaning?.skus ?? [];
       let row = { line, label: isOffline ? `${line}: kept until the connection is back` : line, tone: isOffline ? "warn" : "", units: 0 };
       if (other) row = { ...row, label: `${line}: ${sku} and ${other} both have this barcode`, tone: "bad" };
-      else if (sku) row = { ...row, label: meaning?.name ? `${meaning.name} (${sku})` : sku, tone: "good" };
+      else if (sku) row = { ...row, label: meaning?.name && meaning.name !== sku ? `${meaning.name} (${sku})` : sku, tone: "good" };
       else if (meaning) row = { ...row, label: `Unknown: ${line}`, tone: "bad" };
       row = rows.get(row.label) ?? row;
       row.units += sku && meaning ? meaning.units : 1;

@@ -2,7 +2,7 @@
 
 use askama::Template;
 
-use super::Route;
+use super::{Route, channels};
 use crate::filters;
 use crate::reply::{Done, Outcome, page};
 use crate::visit::Visit;
@@ -39,7 +39,10 @@ impl AuditPage<'_> {
 }
 
 async fn show(visit: &Visit) -> Outcome {
-    let overview = visit.fetch(ApiCall::get(&["v1", "audits"])).await?;
+    let mut overview: AuditOverview = visit.fetch(ApiCall::get(&["v1", "audits"])).await?;
+    let shops = channels::in_use(visit).await?;
+    let is_used = |name: &String| shops.iter().any(|shop| shop.name == *name);
+    overview.audits.retain(|audit| audit.channel.as_ref().is_none_or(is_used));
     let findings = visit.fetch(ApiCall::get(&["v1", "audits", "findings"])).await?;
     page("Audit", &AuditPage { visit, overview, findings })
 }

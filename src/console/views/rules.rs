@@ -199,7 +199,7 @@ async fn page(visit: &Visit) -> Outcome {
         .or(sku.map(|sku| rules.of(&sku).sku))
         .unwrap_or_else(|| ALL.to_string());
     let is_new = rules.policies.iter().all(|rule| rule.sku != pattern);
-    let shops = channels::all(visit)
+    let shops = channels::in_use(visit)
         .await?
         .into_iter()
         .filter(|shop| shop.erp.is_none())

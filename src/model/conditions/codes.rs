@@ -118,7 +118,7 @@ codes! {
         "The runbook \"A table is full\" says what fills it.";
     MessageNotSent = message_not_sent(recipient): Notification, Warning, TestMessage,
         "A message to {recipient} could not be sent.",
-        "Check the mail or the chat under Settings. Then send a test message.";
+        "Check the mail or the chat under Settings, or in the config file. Then send a test message.";
     WorkersStuck = workers_stuck(topic, group): Topic, Warning, OpenTopic,
         "The workers {group} leave a message of {topic} unfinished.",
         "Start them again.";
@@ -475,7 +475,7 @@ codes! {
         "Updates change the inventory records of {channel}: shipments and receipts that it does not know become inventory adjustments \
          there.", "";
     ErpCompared = erp_compared(channel): ShopWarning, Info, None,
-        "{channel} is the master of its stock. It is only listened to, and its stock is compared with the stock here.", "";
+        "{channel} is the master of its stock. It gets no quantities, and its stock is compared with the stock here.", "";
     ErpDelivers = erp_delivers(channel): ShopWarning, Info, None,
         "The orders of the other shops become delivery orders in {channel}, and its stock is compared with the stock here.", "";
     ErpRestored = erp_restored(channel): ShopDown, Critical, Resync,

@@ -103,7 +103,7 @@ async fn an_erp_is_told_nothing_until_somebody_says_so() {
     until_true("a sale is heard of", async || node.get("/v1/stock/MUG").await["committed"] == 1)
         .await;
     assert_eq!(sender.pushes().len(), 0);
-    assert!(notes(node).await.contains("only listened to"));
+    assert!(notes(node).await.contains("It gets no quantities"));
 
     let refused = define(node, &json!({ "pushes": true })).await;
     assert_eq!(refused.status, 422);

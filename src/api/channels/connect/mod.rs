@@ -176,9 +176,9 @@ fn checks(
     let places = exam.other_places.iter().take(10).map(|place| {
         let id = &place.id;
         let cure = if let Role::Erp { locations_key } = kind.role {
-            format!("stockraft channel connect {name} --set {locations_key}.{id}=LOCATION")
+            format!("to include it, run `stockraft channel connect {name} --set {locations_key}.{id}=LOCATION`")
         } else {
-            format!("stockraft channel place {name} {id} LOCATION")
+            format!("to include it, run `stockraft channel place {name} {id} LOCATION`")
         };
         CheckResult {
             what: format!("its place {:?} needs a location, if its stock is to count", place.name),

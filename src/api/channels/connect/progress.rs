@@ -90,7 +90,7 @@ fn steps(
     let unlinked = match catalogue.unlinked {
         unlinked if unlinked == 0 || reached == Stage::Catalogue => String::new(),
         unlinked => {
-            format!("; {unlinked} need you")
+            format!("; {unlinked} without a link")
         }
     };
     let orders = if !connection.is_polled {
@@ -123,7 +123,7 @@ fn steps(
     let live = match (channel.definition.shadow, channel.definition.pushes) {
         (true, _) => "in shadow mode, so nothing is sent to it".into(),
         (false, true) => "it is told its quantities".into(),
-        (false, false) => "it is listened to, and gets no quantities".into(),
+        (false, false) => "it is read, and gets no quantities".into(),
     };
     vec![
         step(
@@ -156,10 +156,10 @@ fn webhooks(
     let (done, detail) = match (config, check) {
         (Some(config), _) if config.has_polls_only() && !connection.is_polled => (
             true,
-            "none, and no polls: unless it sends webhooks by its own settings, no sale is heard of"
+            "no webhooks and no polls: unless you set up its webhooks yourself, no sale is recorded"
                 .into(),
         ),
-        (Some(config), _) if config.has_polls_only() => (true, format!("none. {}", polls(config))),
+        (Some(config), _) if config.has_polls_only() => (true, format!("no webhooks. {}", polls(config))),
         (Some(config), Some(SubscriptionCheck { working: 0, trouble: Some(why), .. }))
             if connection.is_polled =>
         {

@@ -54,8 +54,10 @@ pub(super) async fn live(visit: &Visit) -> Outcome {
     }
     let effect = if shop.definition.pushes {
         "from now on its quantities are updated"
+    } else if super::gets_orders(&shop) {
+        "from now on it gets delivery orders"
     } else {
-        "it is listened to"
+        "it is read, and gets no quantities"
     };
     let done = Done::new(format!("{channel} is live: {effect}."));
     Ok(changes::undoable(done, change).then(page_of("channel", &channel)).into())

@@ -12,7 +12,7 @@ mod live;
 mod test;
 
 use askama::Template;
-use connectors::kind::{ChannelKind, IdOf};
+use connectors::kind::ChannelKind;
 use serde::Deserialize;
 
 use super::Route;
@@ -73,11 +73,9 @@ fn has_webhook_url(kind: &str) -> bool {
     !ChannelKind::named(kind).is_some_and(ChannelKind::has_queue)
 }
 
-/// The id of a listing without its kind's prefix.
-pub(super) fn bare_id(id: &str) -> &str {
-    connectors::KINDS
-        .iter()
-        .fold(id, |id, kind| id.trim_start_matches(kind.id_prefix(IdOf::Listing)))
+/// Returns true if the orders of other shops become delivery orders in this ERP.
+pub(super) fn gets_orders(shop: &ChannelDetails) -> bool {
+    shop.erp.as_ref().is_some_and(|erp| erp.deliveries)
 }
 
 /// All channels.

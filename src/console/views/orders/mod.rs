@@ -58,6 +58,10 @@ fn statuses() -> impl Iterator<Item = StatusLabel<'static>> {
 
 fn status(order: &OrderSummary) -> StatusLabel<'_> {
     let name = order.status.name();
+    // The API also calls an order of services cancelled, because it has no units.
+    if order.status == OrderStatus::Cancelled && order.skus.is_empty() {
+        return StatusLabel { name, label: "Nothing to ship", tone: "" };
+    }
     if order.waits_for_goods > 0 {
         return StatusLabel { name, label: "Waits for goods", tone: "" };
     }

@@ -132,8 +132,10 @@ async fn list(visit: &Visit) -> Outcome {
             stock.location_kinds.retain(|at, _| at == location);
         }
     }
-    let shops =
-        channels::in_use(visit).await?.into_iter().map(|shop| shop.name).take(SHOPS_MAX).collect();
+    let mut shops = channels::in_use(visit).await?;
+    // The quantities of such an ERP are the column "On hand".
+    shops.retain(|shop| shop.erp.is_none() || shop.definition.pushes);
+    let shops = shops.into_iter().map(|shop| shop.name).take(SHOPS_MAX).collect();
     reply::page("Stock", &StockPage { visit, wanted, shops, locations, skus })
 }
 

@@ -142,10 +142,10 @@ impl SystemPage {
         let deadline = shop.next_deadline.as_ref().and_then(|time| parse_rfc3339(time).ok());
         let (tone, text) = match owner {
             _ if shop.paused.is_some() => ("bad", "paused"),
-            _ if shop.erp.as_ref().is_some_and(|erp| erp.deliveries) && !shop.definition.pushes => {
+            _ if super::channels::gets_orders(shop) && !shop.definition.pushes => {
                 ("", "gets delivery orders")
             }
-            _ if !shop.definition.pushes => ("", "only listened to"),
+            _ if !shop.definition.pushes => ("", "read-only"),
             _ if shop.definition.shadow => ("", "in shadow"),
             None => ("bad", "no owner"),
             Some(owner) if !owner.reachable => ("bad", "owner is silent"),
