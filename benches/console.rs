@@ -14,7 +14,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use large_shop::{Quantities, sku};
 use serde_json::{Value, json};
 use testkit::http::Http;
-use testkit::{Cluster, Node, TOKEN, orders};
+use testkit::{CHANNEL, Cluster, Node, TOKEN, orders};
 use tokio::time::{sleep, timeout};
 
 type Fallible<T> = Result<T, Box<dyn Error>>;
@@ -124,10 +124,21 @@ async fn stock_up(node: &Node, size: u64) -> Fallible<()> {
     Ok(())
 }
 
-/// Waits until so many listings are linked, and all show their quantities.
+/// Gives the first SKUs a listing in the shop that sends the orders. Sales are measured by listing.
+async fn map_selling_shop(node: &Node, skus: u64) -> Fallible<()> {
+    let listing = |n: u64| json!({ "sku": sku(n), "channel": CHANNEL, "id": (n + 1).to_string() });
+    for first in (0..skus).step_by(1_000) {
+        let listings: Value = (first..skus.min(first + 1_000)).map(listing).collect();
+        node.call("POST", "/v1/listings", Some(&json!({ "listings": listings }))).await?;
+    }
+    Ok(())
+}
+
+/// Waits until at least so many listings are linked, and all show their quantities.
 async fn await_shops(node: &Node, listings: u64) {
-    let is_busy = |channel: &Value| channel.get("backlog") != Some(&json!(0));
-    while node.get("/v1/audits").await.pointer("/verification/listings") != Some(&json!(listings))
+    let is_busy = |channel: &Value| channel["name"] != CHANNEL && channel["backlog"] != 0;
+    while node.get("/v1/audits").await.pointer("/verification/listings").and_then(Value::as_u64)
+        < Some(listings)
         || node.list("/v1/channels", 100).await.iter().any(is_busy)
     {
         sleep(Duration::from_secs(2)).await;
@@ -240,7 +251,11 @@ async fn main() -> Fallible<()> {
     let node = cluster.nodes.first().ok_or("no node")?;
     stock_up(node, size).await?;
     timeout(PATIENCE, await_shops(node, 2 * listed)).await?;
-    println!("{size} SKUs in two catalogues, {} orders", sell(node, size).await?);
+    map_selling_shop(node, listed).await?;
+    println!(
+        "{size} SKUs with three listings, two of them in catalogues, {} orders",
+        sell(node, size).await?
+    );
     timeout(PATIENCE, await_shops(node, 2 * listed)).await?;
     match measure_pages(node).await? {
         0 => Ok(()),
