@@ -251,10 +251,10 @@ fn way_rows(way: &OrderWay) -> Rows {
     if !way.complete {
         events.extend([
             vec![],
-            vec!["its SKUs have moved so often since that bookings may be left out".into()],
+            vec!["its SKUs have moved so often since that movements may be left out".into()],
         ]);
     }
-    let channels = table!(&way.channels, [channel, status, shown_by, why]);
+    let channels = table!(&way.channels, [channel, status, shown_by, why, moved_again]);
     [order, events, channels].join(&Vec::new())
 }
 

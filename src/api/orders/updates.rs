@@ -54,7 +54,7 @@ impl RecordedSale<'_> {
                     && listing.known_at() >= self.time;
                 let list = if may_be_pushed { &mut pushed } else { &mut updates };
                 let progress = Progress::of(channel, listing, self.time, data.now);
-                list.push(ListingUpdate { channel: name.into(), sku: sku.to_string(), progress });
+                list.push(ListingUpdate { channel: name.into(), sku: sku.clone(), progress });
             }
         }
         updates.extend(self.with_first_pushes(pushed, frozen, history)?);
