@@ -195,7 +195,7 @@ async fn mistakes_are_named_and_change_nothing() {
     let (first, second) = tokio::join!(say(node, &by_consent), connect(node, "ebay", &ebay, ""));
     first.unwrap();
     assert!(second.unwrap().contains("A poll every 2 s"));
-    assert!(notices(node).await.contains(&format!("a credential expires on {ends}")));
+    assert!(notices(node).await.contains(&format!("a credential ends on {ends}")));
     refuses(connect(node, "twin", &woo, "").await, "connected already as \"woo\"");
     refuses(
         say(node, "channel connect woo --api base_url=http://127.0.0.1:1").await,

@@ -45,7 +45,7 @@ async fn a_channel_goes_live_is_closed_and_is_removed() {
     seller.list(&seller.listings()).await;
     says("policy set --channel shopify --keep-back 2", "the policies are set").await;
     says("policy set --sku CUP --max 3", "the policies are set").await;
-    says("policy list", "CUP   shared  shopify 2  -               3").await;
+    says("policy list", "CUP   shared  shopify 2     -               3").await;
     testkit::until_true("all listings are read", async || {
         node.post("/v1/channels/shopify/live?dry_run=true", &json!({}))
             .await
