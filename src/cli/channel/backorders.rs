@@ -16,7 +16,7 @@ use model::catalogue::{
 pub(crate) struct BackordersArgs {
     /// The channel.
     channel: String,
-    /// Whether backorders are intended. Sales below 0 count as oversold only if they are unintended.
+    /// Your decision on backorders. Sales below 0 count as oversold only if they are unintended.
     #[arg(value_parser = one_of::<BackorderIntent>(), requires = "listings")]
     answer: Option<OpenEnum<BackorderIntent>>,
     /// The ids of the listings that the decision applies to.

@@ -63,7 +63,7 @@ pub struct Margins {
     pub backorder: i64,
     /// A notice is given when the available units of all locations together fall to this or below.
     pub low_at: Option<i64>,
-    /// What one unit costs the seller, in ten-thousandths of their currency. A person or a file sets it.
+    /// The unit cost, in ten-thousandths of the seller's currency. A person or a file sets it.
     #[serde(with = "formats::since_4")]
     pub cost: Option<i64>,
     /// The unit cost that a shop reports.

@@ -122,7 +122,7 @@ fn steps(
     };
     let live = match (channel.definition.shadow, channel.definition.pushes) {
         (true, _) => "in shadow mode, so nothing is sent to it".into(),
-        (false, true) => "it is told its quantities".into(),
+        (false, true) => "its quantities are updated".into(),
         (false, false) => "it is read, and gets no quantities".into(),
     };
     vec![
