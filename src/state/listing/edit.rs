@@ -45,6 +45,8 @@ pub struct EditMarks {
     pub(crate) restocked: i64,
     /// True if an order explained a part of the missing units. It may have been larger at the time of the reading.
     pub(crate) is_partly_sold: bool,
+    /// The missing units that orders have explained since the last reading. The next reading may find them again.
+    pub(crate) explained_units: i64,
     /// True if another listing showed the same number first.
     pub(crate) has_twin: bool,
     /// True if pushes leave this surplus in the shop.
@@ -187,18 +189,20 @@ impl Listing {
             let masked = (sign * absorbed).clamp(0, marks.maybe_masked.abs());
             marks.masked += sign * masked;
             marks.maybe_masked = sign * (marks.maybe_masked.abs() - masked).min(open);
+            marks.explained_units = 0;
             absorbed -= sign * masked;
         }
         if self.since_request.sold > 0 {
-            self.note_partly_sold();
+            self.note_partly_sold(0);
         }
         absorbed
     }
 
     /// Notes an order that may have been larger at the time of the last reading. Then other missing units are back.
-    pub(crate) fn note_partly_sold(&mut self) {
+    pub(crate) fn note_partly_sold(&mut self, explained_units: i64) {
         for found in self.unexplained.edits_mut().filter(|found| found.units < 0) {
             (found.marks.is_partly_sold, self.must_read) = (true, true);
+            found.marks.explained_units += explained_units;
         }
     }
 }

@@ -476,7 +476,7 @@ impl State {
             self.change_listing(place, |listing| {
                 listing.must_read |= may_be_edit;
                 if units < 0 {
-                    listing.note_partly_sold();
+                    listing.note_partly_sold(rest - units);
                 }
             });
         }

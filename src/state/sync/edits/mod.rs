@@ -177,9 +177,9 @@ impl State {
         }
         let has_like = |of: &Listing| of.unexplained.edits().any(|found| edit.is_like(found));
         // An order took its units off a larger edit, and this reading finds them again. They are no copy of another sale.
-        let is_larger = |of: &Difference| of.marks.is_partly_sold && of.units < edit.units;
-        let is_own_sale =
-            edit.units < 0 && before.must_read && before.unexplained.edits().any(is_larger);
+        let is_found_again =
+            |older: &Difference| (1..=older.marks.explained_units).contains(&-edit.units);
+        let is_own_sale = before.unexplained.edits().any(is_found_again);
         let has_twin = !is_own_sale && siblings.iter().any(|(_, of)| has_like(of));
         let target =
             self.data.allocation(channel, &place.0.name(&place.1)).map(|of| of.available_to_sell);
