@@ -72,8 +72,7 @@ impl OddLines {
         let more = if self.odd > 1 { format!(" and {} more", self.odd - 1) } else { String::new() };
         let order = shortened(order);
         let reason = format!(
-            "odd_line: the order {order} is booked without its line {id}{more}. Correct the line in the shop, or book \
-             its units by hand. Its fault: {why}"
+            "odd_line: the order {order} is recorded without its line {id}{more}. Correct the line in the shop, or record its units by hand. The error: {why}"
         );
         let reason = reason.chars().take(REASON_LEN_MAX).collect();
         Ok(Some(Fact::Dead { reason, body: Vec::new() }))

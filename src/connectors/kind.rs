@@ -107,6 +107,18 @@ pub struct SettingsSpec {
     pub(crate) prepare: fn(&mut ChannelConfig) -> Vec<String>,
 }
 
+impl SettingsSpec {
+    /// Returns true if the kind has this optional key, among those that only some kinds have.
+    #[must_use]
+    pub fn has_optional(&self, key: &str) -> bool {
+        match key.split_once('.') {
+            Some(("api", name)) => self.api_optional.contains(&name),
+            Some((table, _)) => self.keys.contains(&table),
+            None => self.keys.contains(&key),
+        }
+    }
+}
+
 /// The webhooks of a kind.
 pub struct WebhookSpec {
     /// The use of the channel's secret.

@@ -226,7 +226,7 @@ pub enum PushError {
     #[error("one of the rows is at fault: {0}")]
     Suspect(String),
     /// It is unknown whether the channel carried the call out.
-    #[error("no answer: {0}")]
+    #[error("no response: {0}")]
     Unknown(String),
     /// The credentials are invalid.
     #[error("not authorised: {0}")]

@@ -41,7 +41,7 @@ impl OneByOne {
             }
             // The channel could not recognise a repetition, so the row is read and not sent again.
             Err(PushError::Unknown(why)) => {
-                tracing::debug!(why, "a row has no answer");
+                tracing::debug!(why, "a row has no response");
                 self.outcomes.push(Some(RowOutcome::Unknown));
                 return Ok(false);
             }
@@ -119,7 +119,7 @@ impl Pauses {
 
 /// Parses an answer. If it cannot be parsed, it is unknown what was done.
 pub fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, PushError> {
-    let unreadable = |error| PushError::Unknown(format!("the answer cannot be read: {error}"));
+    let unreadable = |error| PushError::Unknown(format!("the response cannot be read: {error}"));
     channels::json::read(body).map_err(unreadable)
 }
 

@@ -119,7 +119,27 @@ pub(crate) fn product(
 /// `{{ note|told }}`: a sentence of the API, with its times in the browser's zone.
 #[askama::filter_fn]
 pub(crate) fn told(text: impl Display, _: &dyn Values) -> askama::Result<Safe<String>> {
-    with_times(&sentence(&text.to_string()))
+    with_times(&sentence(&model::labels::labelled(&text.to_string())))
+}
+
+/// `{{ reason|labelled }}`: an error or a fix, with labels in place of setting keys.
+#[askama::filter_fn]
+pub(crate) fn labelled(text: impl Display, _: &dyn Values) -> askama::Result<String> {
+    Ok(model::labels::labelled(&text.to_string()))
+}
+
+/// `{{ fix|with_code }}`: a text for operators, with the parts between backticks as code.
+#[askama::filter_fn]
+pub(crate) fn with_code(text: impl Display, _: &dyn Values) -> askama::Result<Safe<String>> {
+    code_spans(&text.to_string()).map(Safe)
+}
+
+fn code_spans(words: &str) -> askama::Result<String> {
+    let mut html = element(words)?;
+    while html.matches('`').count() >= 2 {
+        html = html.replacen('`', "<code>", 1).replacen('`', "</code>", 1);
+    }
+    Ok(html)
 }
 
 /// `{{ item|fact }}`: the sentence of a condition, made from its code and its parameters.

@@ -10,6 +10,7 @@ use crate::assets::VERSION;
 use crate::filters::{self, sentence};
 use crate::visit::{Visit, header};
 use model::access::TokenDetails;
+use model::labels::labelled;
 use model::problem::{InputError, ProblemParameters, RequestOption};
 
 /// The links of the frame: the first part of the path, and the label.
@@ -75,7 +76,8 @@ pub(crate) struct Done {
 impl Done {
     /// A result in a sentence.
     pub(crate) fn new(text: impl Into<String>) -> Self {
-        Self { text: text.into(), offer: None, page: None }
+        let text: String = text.into();
+        Self { text: labelled(&text), offer: None, page: None }
     }
 
     /// Offers the action that takes this one back.
@@ -146,7 +148,8 @@ impl Refusal {
 
     /// The refusal as a message in the open page.
     pub(crate) fn message(self) -> Response {
-        let message = Message { text: &self.text, offer: self.offer.as_ref(), is_refusal: true };
+        let text = labelled(&self.text);
+        let message = Message { text: &text, offer: self.offer.as_ref(), is_refusal: true };
         html(self.status, &message)
     }
 }

@@ -210,13 +210,19 @@ impl AttentionItem {
             .fold(self.sentence(str::to_owned), |text, reason| format!("{text} Reason: {reason}"))
     }
 
+    /// The fix with the commands and setting keys that an operator needs for it.
+    fn operator_step(&self) -> String {
+        let hint = self.code.known().map_or("", |code| code.spec().operator_hint);
+        format!("{} {hint}", self.next_step()).trim_end().into()
+    }
+
     /// The fix with its command.
     #[must_use]
     pub fn advice(&self) -> String {
         let advice = self
             .command()
             .iter()
-            .fold(self.next_step(), |cure, command| format!("{cure} See `{command}`."));
+            .fold(self.operator_step(), |cure, command| format!("{cure} See `{command}`."));
         advice.trim_start().into()
     }
 
@@ -224,7 +230,7 @@ impl AttentionItem {
     #[must_use]
     pub fn note(&self) -> String {
         let advice =
-            if self.action == Action::OpenChannel { self.next_step() } else { self.advice() };
+            if self.action == Action::OpenChannel { self.operator_step() } else { self.advice() };
         let mut parts = vec![self.sentence(str::to_owned), advice];
         parts.extend(self.hidden.iter().map(|hiding| format!("{hiding}.")));
         parts.extend(self.reason.iter().map(|reason| format!("Reason: {reason}")));

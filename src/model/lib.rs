@@ -6,6 +6,7 @@
 //! | `changes`, `feeds` | files, their previews and their undo |
 //! | `channels`, `catalogue`, `mapping`, `explain`, `checkout`, `channel_test` | channels and what they show |
 //! | `conditions`, `attention` | the codes of everything that can be wrong; the list of it |
+//! | `labels` | the names that merchants see for settings |
 //! | `audits` | checks of the channels against the ledger |
 //! | `queue` | topics, messages and dead letters |
 //! | `cluster`, `joining`, `rotation`, `access` | members, their health and their check; invitations; new keys; tokens and people |
@@ -41,6 +42,7 @@ pub mod explain;
 pub mod export;
 pub mod feeds;
 pub mod joining;
+pub mod labels;
 pub mod locations;
 pub mod manage;
 pub mod mapping;

@@ -61,7 +61,7 @@ pub async fn get(mut url: String, redirects: Reach) -> Result<(Incoming, Option<
         let response = Https::request_within(reach, request).await.map_err(|error| match reach {
             Reach::Anywhere => root(&error),
             Reach::Public => format!(
-                "it redirects to {}: {}. A private address needs `feed set --private-redirects`",
+                "it redirects to {}: {}. If that is your own server, set up the feed again with --private-redirects",
                 shown(&url),
                 root(&error)
             ),

@@ -2,6 +2,7 @@
 
 use config::NotifyConfig;
 use model::attention::{AttentionItem, AttentionList};
+use model::labels::labelled;
 use model::stock::StockDetails;
 
 /// Items of one kind that a message spells out.
@@ -120,8 +121,11 @@ impl<'a> Message<'a> {
             lines.push((*title).to_string());
             for item in items.iter().take(ITEMS_MAX) {
                 lines.push(format!("• {}", item.text));
-                let more = item.reason.iter().map(|reason| format!("  Reason: {reason}"));
-                lines.extend(more.chain([format!("  {}", item.cure)]).filter(|_| is_long));
+                let more =
+                    item.reason.iter().map(|reason| format!("  Reason: {}", labelled(reason)));
+                lines.extend(
+                    more.chain([format!("  {}", labelled(&item.cure))]).filter(|_| is_long),
+                );
             }
             if items.len() > ITEMS_MAX {
                 lines.push(format!("• And {} more.", items.len() - ITEMS_MAX));

@@ -60,7 +60,7 @@ pub fn read(
         let Some(sku) = sums.sku_of(row, summed.as_ref().copied(), reading)? else { return Ok(()) };
         if let Some(kind) = row.text(Field::Kind).filter(|kind| key(kind) != "receipt") {
             return Err(format!(
-                "kind: {} is no receipt; import such a file with `stock import`",
+                "kind: {} is no receipt; import such a file as a stock import",
                 quoted(kind)
             ));
         }

@@ -127,7 +127,7 @@ test("a file of 50 MB is previewed and booked", async () => {
   const patience = { timeout: 180_000 };
   await second.getByRole("button", { name: "Apply" }).click(patience);
   await second.getByText("Applied:").first().waitFor(patience);
-  await sees(second, "Applied: 500 levels up by 1500 units");
+  await sees(second, "Applied: 1500 units added to 500 stock levels");
   await second.close();
 });
 
@@ -152,7 +152,7 @@ test("a count outlasts a reload, a lost majority and the end of its session", as
   await page.getByLabel("Token").fill(TOKENS.clerk);
   await page.getByRole("button", { name: "Sign in" }).click();
   await page.getByRole("button", { name: "Apply" }).click();
-  await sees(page, "Applied: 2 levels down");
+  await sees(page, /Applied: \d+ units removed from 2 stock levels/);
   assert.deepEqual([await onHand("CUP"), await onHand("MUG")], [4, 3]);
   await page.goto("count");
   assert.equal(await page.getByLabel("List").inputValue(), "");

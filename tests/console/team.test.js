@@ -230,7 +230,7 @@ task("Ben", "count on a phone, over a restart of the node", async () => {
   await page.reload();
   await press("Show the differences");
   await press("Apply");
-  await sees(page, "2 levels down");
+  await sees(page, "removed from 2 stock levels");
   await shop.shows({ "SIM-005": 2 });
 });
 

@@ -141,7 +141,7 @@ task("receive 50 lines", async () => {
   assert.doesNotMatch(await page.locator("#preview").innerText(), /--new-skus/);
   await type(field("List"), lines);
   await click(role("button", "Show the differences"));
-  await sees(page, "50 levels up by 1200 units");
+  await sees(page, "1200 units added to 50 stock levels");
   await inspect(page, "receive");
   await click(role("button", "Apply"));
   await bothShow({ "SIM-011": 44, "SIM-060": 44 });
@@ -186,7 +186,7 @@ task("upload a file with unusual columns", async () => {
   clicks += 3;
   await field("Upload a file").setInputFiles(file("wrong.csv", "SKU;Price;Left\nSIM-007;9;0\nSIM-008;9;0\n"));
   await field("On hand").selectOption("Left");
-  await sees(page, "2 levels down by 40 units");
+  await sees(page, "40 units removed from 2 stock levels");
   await inspect(page, "changes");
   await click(role("button", "Apply"));
   await bothShow({ "SIM-007": 0, "SIM-008": 0 });
@@ -196,7 +196,7 @@ task("undo a wrong import", async () => {
   await node.run("stock", "receive", "SIM-008", "5");
   await go("Changes");
   await click(role("link", "wrong.csv"));
-  await sees(page, "2 levels up by 40 units");
+  await sees(page, "40 units added to 2 stock levels");
   await inspect(page, "change");
   await click(role("button", "Undo this change"));
   await bothShow({ "SIM-007": 20, "SIM-008": 25 });

@@ -185,17 +185,26 @@ mod tests {
         }
     }
 
-    // A merchant has no command line. Only a condition about servers may name a command.
+    // A merchant has no command line and no config file. Commands and keys belong in the operator's hint.
     #[test]
-    fn a_condition_for_merchants_names_no_command_or_flag() {
+    fn no_condition_names_a_command_flag_or_setting_key() {
         for code in Code::ALL {
-            let spec = code.spec();
-            let is_about_servers = spec.parameters.contains(&"server")
-                || matches!(spec.kind, AttentionKind::NoMajority | AttentionKind::Setup);
-            let sentences = format!("{} {}", spec.text, spec.cure);
-            let has_command = sentences.contains("--") || sentences.contains("`stockraft");
-            assert!(is_about_servers || !has_command, "{}: {sentences}", code.name());
+            for template in [code.spec().text, code.spec().cure] {
+                let text = fill(template, &|_| Some("2".to_owned()), str::to_owned).unwrap();
+                for word in text.split(' ').map(|word| word.trim_end_matches('.')) {
+                    let is_technical = word.contains(['`', '_', '.']) || word.contains("--");
+                    assert!(!is_technical, "{}: {word}", code.name());
+                }
+            }
         }
+    }
+
+    // An operator cannot find a setting in the config file by its label.
+    #[test]
+    fn the_command_line_names_the_setting() {
+        let item = item(Condition::polls_limited("shop"));
+        assert!(item.cure.contains(model::labels::label("poll.every").unwrap()));
+        assert!(item.advice().contains("`poll.every`") && item.note().contains("`poll.every`"));
     }
 
     // Readers search the manual for the words of a condition, so both must use the standard terms.

@@ -140,7 +140,7 @@ fn find(data: &Data, id: &str) -> Result<ChangeDetails, Problem> {
     let found = if id == "last" { known.iter().rfind(|(_, of)| !is_idle(of)) } else { by_number() };
     found.map(|(id, change)| details(*id, change)).ok_or_else(|| {
         Problem::missing(format!(
-            "there is no change {id:?} of the last 90 days: see `stockraft change list`"
+            "there is no change {id:?} of the last 90 days: see the list of changes"
         ))
     })
 }

@@ -301,15 +301,15 @@ impl Sums {
 fn summary(preview: &Preview, others: [Option<String>; 5]) -> String {
     let levels = |levels: u64, way: &str, units: i64| {
         (levels > 0)
-            .then(|| format!("{} {way} by {}", counted(levels, "level"), counted(units, "unit")))
+            .then(|| format!("{} {way} {}", counted(units, "unit"), counted(levels, "stock level")))
     };
     let listings = |what: &str, of: fn(&ChannelEffect) -> u64| {
         let all: u64 = preview.channels.iter().map(of).sum();
         (all > 0).then(|| format!("{} {what}", counted(all, "listing")))
     };
     let stock = [
-        levels(preview.levels_up, "up", preview.units_up),
-        levels(preview.levels_down, "down", preview.units_down),
+        levels(preview.levels_up, "added to", preview.units_up),
+        levels(preview.levels_down, "removed from", preview.units_down),
     ];
     let parts = [
         (preview.new_sku_count > 0).then(|| counted(preview.new_sku_count, "new SKU")),

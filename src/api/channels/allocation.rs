@@ -162,7 +162,7 @@ fn warnings(data: &Data) -> Vec<String> {
     }
     for (n, policy) in data.policies.iter().enumerate() {
         if taken.get(n) > Some(&0) && preorders_only_kits(data, policy) {
-            let why = "it matches only kits, which follow the preorders of their components";
+            let why = "it matches only bundles, which follow the preorders of their components";
             warnings.push(format!("{}: {why}", name(n)));
         }
         if let Some(channel) = never_shown(data, policy) {

@@ -151,7 +151,7 @@ async fn await_next_result(admin: &AdminApi, channel: &str, name: &str) -> Resul
     };
     tokio::time::timeout(READ_WITHIN, read).await.ok().flatten().ok_or_else(|| {
         Problem::unavailable(format!(
-            "{channel} could not be read, so nothing was booked: `stockraft channel status {channel}` says why. Try \
+            "{channel} could not be read, so nothing was recorded: its status says why. Try \
              again later, or count the stock"
         ))
     })

@@ -48,7 +48,7 @@ pub(crate) fn cause(level: &Level, compared: &Comparison) -> String {
             "the ledger never counted it: `stockraft channel count {channel}` takes the ERP's quantities"
         ),
         DifferenceCause::OnlyInLedger(units) => format!(
-            "the ERP lacks movements of other channels or of the ledger, {units:+} in all: book them there, or count there"
+            "the ERP lacks movements of other channels or of the ledger, {units:+} in all: record them there, or count there"
         ),
         DifferenceCause::Unknown if compared.on_hand > level.on_hand => {
             "the ERP has more units, and no recorded movement explains them: count there. If it has an open delivery \
@@ -222,8 +222,7 @@ pub(crate) async fn taken(
     };
     tokio::time::timeout(TAKEN_WITHIN, taken).await.ok().flatten().ok_or_else(|| {
         Problem::unavailable(format!(
-            "the drift is accepted, and the ledger takes the quantity of {channel} once that is read again: \
-             `stockraft channel compare {channel}` shows when"
+            "the drift is accepted, and the ledger takes the quantity of {channel} once that is read again"
         ))
     })
 }

@@ -227,7 +227,7 @@ pub(crate) async fn failures(
             )
         } else {
             format!(
-                "mend the listing there, or its mapping (`stockraft channel link`); then `stockraft channel push \
+                "fix the listing there, or its mapping (`stockraft channel link`); then `stockraft channel push \
                  {name} {sku}`"
             )
         };

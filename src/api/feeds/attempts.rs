@@ -43,7 +43,7 @@ pub(crate) fn fault(name: &str, feed: &StockFeed) -> Option<String> {
     let given_up = feed.attempts.filter(is_given_up).map(|FeedAttempts { count, .. }| {
         format!(
             "a node stopped {count} times while it read the file, perhaps for lack of memory. Check the file's size, \
-             then try again with `stockraft feed run {name}`"
+             then fetch or upload the file of {name} again"
         )
     });
     given_up.or_else(|| feed.fault.clone())

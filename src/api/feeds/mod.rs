@@ -46,7 +46,7 @@ impl AdminApi {
     fn feed(&self, name: &str) -> Result<StockFeed, Problem> {
         let feed = self.read().state().data().changes.feeds().get(name).cloned();
         feed.ok_or_else(|| {
-            Problem::missing(format!("there is no feed {name:?}: see `stockraft feed list`"))
+            Problem::missing(format!("there is no feed {name:?}: see the list of feeds"))
         })
     }
 

@@ -40,7 +40,8 @@ pub(super) async fn open(
                 admin.vault.exchange_keys().await;
             }
             admin.vault.open_feed_url(feed, url).ok_or_else(|| {
-                "no node has the key of its URL. Run `stockraft cluster import-key FILE`, or set the URL again".into()
+                "no node has the key of its URL. Import the cluster key, or set the URL again"
+                    .into()
             })
         }
     }

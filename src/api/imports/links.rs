@@ -96,7 +96,7 @@ fn named(
     let data = state.data();
     let entry = state.entry_named(channel, id).filter(|entry| entry.presence == Presence::Listed);
     let entry = entry.ok_or_else(|| {
-        refusal(id, "the catalogue has no such listing, and `channel map` takes any id")
+        refusal(id, "the catalogue has no such listing: read the catalogue again, or map the listing by its id")
     })?;
     if let Some(parent) = entry.parent() {
         return Err(refusal(id, &format!("it sells the stock of {parent}, so link that")));

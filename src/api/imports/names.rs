@@ -48,7 +48,7 @@ pub(super) fn sku(data: &Data, cell: &str, reading: &mut Reading) -> Result<Stri
         if let Some(known) = padded.find(|padded| data.stock.get(padded.as_str()).is_some()) {
             return Err(format!(
                 "sku: {sku:?} is what a spreadsheet makes of {known:?}; format the column as text. If it is another SKU, \
-                 create it with `stock receive`"
+                 create it by receiving its stock first"
             ));
         }
     }

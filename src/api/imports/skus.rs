@@ -64,7 +64,7 @@ impl SkuRows {
         let Some(known) = self.of(kit, row.line) else { return Ok(()) };
         let components = known.row.components.get_or_insert_default();
         if components.iter().any(|(known, _)| *known == component) {
-            return Err(format!("the kit has {component:?} in an earlier row too"));
+            return Err(format!("the bundle has {component:?} in an earlier row too"));
         }
         components.push((component, row.quantity.into()));
         Ok(())

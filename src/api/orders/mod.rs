@@ -257,7 +257,7 @@ fn is_found(data: &Data, place: &OrderPlace, order: &Order, text: &str) -> bool 
 /// Why the delivery of an order waits for a person.
 fn waits(order: &Order) -> Option<String> {
     let delivery = order.delivery.as_ref()?;
-    Some(format!("the delivery {} waits: {}", delivery.name, delivery.waits.as_ref()?))
+    Some(format!("the delivery order {} waits: {}", delivery.name, delivery.waits.as_ref()?))
 }
 
 /// The shipment or cancellation that only the shop or only the ERP has.

@@ -64,7 +64,7 @@ fn within(
         let newest = newest.map_err(|error| Problem::internal(error.to_string()))?;
         let newest = newest.ok_or_else(|| {
             let why =
-                "at: too much was booked since: read the movements, newest first, as far back";
+                "at: too much was recorded since: read the movements, newest first, as far back";
             Problem::unprocessable("too_far_back", why)
         })?;
         index = newest.max(index);

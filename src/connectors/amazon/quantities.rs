@@ -51,7 +51,7 @@ const DEFAULT: &str = "DEFAULT";
 
 const NOT_LISTED: &str = "Amazon knows no such listing: map the SKU to the seller SKU of a listing in this \
      marketplace";
-const NOT_OWN: &str = "Amazon fulfils this listing: told a quantity, it would be yours to ship from then on. Map the SKU \
+const NOT_OWN: &str = "Amazon fulfils this listing: if it got a quantity, it would be yours to ship from then on. Map the SKU \
      to a listing that you fulfil";
 const NOT_SAID: &str = "Amazon does not say who fulfils this listing, and it has an FNSKU. If it is yours to ship, set its quantity \
      once in Seller Central, 0 will do, and push it again";

@@ -80,13 +80,13 @@ pub enum ApiError {
     #[error("refused: {0}")]
     Refused(String),
     /// No answer, or a fault of the channel. Retry with growing pauses.
-    #[error("no answer: {0}")]
+    #[error("no response: {0}")]
     Unreachable(String),
     /// The API answers, but does not match the config. An operator must fix that. No single record is at fault.
     #[error("{0}")]
     Unusable(String),
     /// The answer cannot be parsed. The same call would most likely return the same.
-    #[error("the answer cannot be read: {0}")]
+    #[error("the response cannot be read: {0}")]
     Unreadable(String),
 }
 
@@ -153,14 +153,14 @@ pub enum NoAnswer {
     #[error("{0}")]
     Unanswered(String),
     /// The answer exceeds its limit.
-    #[error("the answer is longer than {0} bytes")]
+    #[error("the response is longer than {0} bytes")]
     TooLong(usize),
     /// The answer would take too much memory.
-    #[error("the answer is too large: {0}")]
+    #[error("the response is too large: {0}")]
     TooLarge(String),
     /// The status says success, but the body is something else than JSON.
     #[error(
-        "the answer is no JSON: {0}. An error of a plugin, a login, a firewall or a cache may answer in place of the \
+        "the response is no JSON: {0}. An error of a plugin, a login, a firewall or a cache may respond in place of the \
          API. Check api.base_url and the shop's error log"
     )]
     NoJson(String),
@@ -268,7 +268,7 @@ impl ChannelApi {
             Ok(Err(broken)) => Err(broken),
             Err(_) => {
                 growing.missed(timeout);
-                Err(NoAnswer::Unanswered(format!("no answer in {} s", timeout.as_secs_f32())))
+                Err(NoAnswer::Unanswered(format!("no response in {} s", timeout.as_secs_f32())))
             }
         };
         if let Ok(answer) = &answer {

@@ -55,10 +55,12 @@ pub(crate) async fn exchange(
 ) -> Result<GrantedTokens, String> {
     let issuer = ChannelApi::of_json(settings.get("api.token_url").unwrap_or(usual))?;
     // The text of another answer could be a token.
-    let unreadable = || "the answer has no refresh token. Check api.base_url".to_owned();
+    let unreadable = || "the response has no refresh token. Check api.base_url".to_owned();
     let answer = issuer.send(call.for_token()).await.map_err(|error| match error {
         NoAnswer::NoJson(_) => unreadable(),
-        error => format!("the service does not answer: {error}. Check api.base_url, and try again"),
+        error => {
+            format!("the service does not respond: {error}. Check api.base_url, and try again")
+        }
     })?;
     let body = answer.success().map_err(|error| {
         let why = error.to_string();

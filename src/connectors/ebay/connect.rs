@@ -23,8 +23,8 @@ const PRODUCTION: &str = "https://api.ebay.com";
 const SCOPES: [&str; 4] =
     ["", "/sell.inventory", "/sell.fulfillment", "/commerce.notification.subscription"];
 const WRONG_KEYSET: &str = "Copy the App ID and the Cert ID of one keyset from developer.ebay.com/my/keys. A keyset of \
-    the sandbox needs api.base_url=https://api.sandbox.ebay.com. A new keyset stays disabled until you subscribe to account \
-    deletions: `channel connect` with --challenge gives the address and the token for that";
+    the sandbox needs api.base_url set to https://api.sandbox.ebay.com. A new keyset stays disabled until you subscribe to account \
+    deletions: connecting with --challenge gives the address and the token for that";
 const WRONG_CODE: &str =
     "A code works once, for 5 minutes, and with its RuName. Open the consent page again";
 const CONSENT_AGAIN: &str = "Connect again without api.refresh_token, and let the seller consent";

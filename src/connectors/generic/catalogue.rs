@@ -21,7 +21,7 @@ impl AdapterOrders {
         let read = body.map_or(Ok(None), |body| listings(&body)).map_err(ApiError::Unreadable)?;
         match &read {
             None if page.is_some() => {
-                Err(ApiError::Unreadable("the adapter does not answer with the next page".into()))
+                Err(ApiError::Unreadable("the adapter does not respond with the next page".into()))
             }
             Some(read) if page.is_some() && read.next.as_deref() == page => {
                 Err(ApiError::Unreadable("the adapter names the same page as the next".into()))

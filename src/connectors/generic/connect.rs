@@ -88,7 +88,7 @@ async fn try_optional(exam: &mut Examination, shop: &AdapterOrders) -> Result<()
     if shop.catalogue(None).await?.is_none() {
         exam.warn(
             "the adapter lacks catalogue.list",
-            "Add it, or link listings with `stockraft channel map`",
+            "Add it, or map each listing to its SKU by hand",
         );
     }
     if shop.optional("catalogue.get", json!({ "id": PROBE })).await?.is_none() {

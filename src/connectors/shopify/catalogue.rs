@@ -160,7 +160,7 @@ fn waiting(cursor: String) -> CataloguePage {
 fn failure(why: &str) -> ApiError {
     if why == "ACCESS_DENIED" {
         return ApiError::unauthorised(
-            "the catalogue needs the rights read_products and read_inventory".into(),
+            "the catalogue needs the scopes read_products and read_inventory".into(),
         );
     }
     ApiError::Refused(format!("the bulk operation for the catalogue has failed: {}", quoted(why)))

@@ -63,7 +63,7 @@ impl Download {
         ApiAnswer { status, headers: head.headers, body: Bytes::new() }.success().map_err(
             |error| match error {
                 ApiError::Unauthorised(_) | ApiError::NotFound(_) => {
-                    ApiError::Refused(format!("the catalogue's file is answered with {status}"))
+                    ApiError::Refused(format!("the catalogue's file returns {status}"))
                 }
                 other => other,
             },

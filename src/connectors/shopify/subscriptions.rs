@@ -115,7 +115,7 @@ impl ShopifyOrders {
                 // The other topics of this scope would be refused for the same reason.
                 if let Some(why) = self.mutate(CREATE, &variables).await? {
                     missing.push(format!(
-                        "Shopify refuses {topic}: {why}. Check webhook_url and the app's rights"
+                        "Shopify refuses {topic}: {why}. Check webhook_url and the app's scopes"
                     ));
                     break;
                 }

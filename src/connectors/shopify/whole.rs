@@ -104,7 +104,7 @@ impl<'a> OrderCalls<'a> {
                     self.bytes += body.len();
                     self.values += json::values(&body);
                     if self.bytes > ANSWER_BYTES_MAX || self.values > json::VALUES_MAX {
-                        return Err(too_large("more memory than an answer may".into()));
+                        return Err(too_large("more memory than a response may".into()));
                     }
                     let mut answer: Value = json::read(&body).map_err(ApiError::Unreadable)?;
                     return Ok(answer.get_mut("data").map(Value::take).unwrap_or_default());
@@ -126,7 +126,7 @@ fn items(list: Option<&Value>) -> &[Value] {
 /// A part of an answer that must be there.
 fn part<'a>(answer: &'a Value, pointer: &str) -> Result<&'a Value, ApiError> {
     let part = answer.pointer(pointer).filter(|part| !part.is_null());
-    part.ok_or_else(|| ApiError::Refused(format!("the answer has no {pointer}")))
+    part.ok_or_else(|| ApiError::Refused(format!("the response has no {pointer}")))
 }
 
 fn set(object: &mut Value, name: &str, value: Value) {

@@ -21,7 +21,7 @@ pub(crate) use refresh::MemoryTokens;
 pub use refresh::RefreshToken;
 
 /// The error for an answer of the token's URL that is no JSON.
-const NO_JSON: &str = "no token: the answer is no JSON. Check api.base_url and api.token_url";
+const NO_JSON: &str = "no token: the response is no JSON. Check api.base_url and api.token_url";
 /// The life of a token whose answer names none, in seconds.
 const LIFE_S: u64 = 300;
 /// The longest life that is believed, in seconds.

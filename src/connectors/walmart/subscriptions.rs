@@ -57,7 +57,7 @@ impl WalmartOrders {
         }
         let Some(auth) = auth_details(channel) else {
             all.missing = Some(
-                "only the scheme \"basic\" is subscribed. Remove `verify`, or subscribe by hand"
+                "only the scheme \"basic\" is subscribed. Remove the verify setting, or subscribe by hand"
                     .into(),
             );
             return Ok(all);
@@ -81,7 +81,7 @@ impl WalmartOrders {
                     };
                     let why = channel.without_secrets(&why);
                     all.missing.get_or_insert(format!(
-                        "Walmart refuses {event}: {why}. Check webhook_url and the key's rights"
+                        "Walmart refuses {event}: {why}. Check webhook_url and the key's permissions"
                     ));
                     continue;
                 }

@@ -110,7 +110,7 @@ impl WoocommerceOrders {
         let last_id = rows.iter().map(|row| row.id).max();
         if is_joined && last_id.is_none() && at.has_returned && !is_last {
             return Err(ApiError::Unusable(
-                "the store repeats a page of products. A plugin or a cache may ignore `offset`"
+                "the store repeats a page of products. A plugin or a cache may ignore the page offset"
                     .into(),
             ));
         }

@@ -268,7 +268,7 @@ impl ImportForm {
             .find::<ReceiptDetails>(ApiCall::get(&["v1", "receipts", self.reference.trim()]))
             .await?;
         let Some(ReceiptDetails { deliveries, lines, .. }) = known else { return Ok(None) };
-        let mut names = (2..deliveries.len() + 3).map(|number| format!("delivery {number}"));
+        let mut names = (2..deliveries.len() + 3).map(|number| format!("partial receipt {number}"));
         let next_delivery = names.find(|name| !deliveries.contains(name)).unwrap_or_default();
         let units = lines.iter().map(|line| line.arrived).sum();
         Ok((units > 0 || self.ordered).then_some(Earlier { units, next_delivery }))

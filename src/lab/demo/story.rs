@@ -78,8 +78,8 @@ impl Story {
             return;
         }
         let twice = match shops.warehouse.oversold_units() {
-            0 => "nothing sold twice".to_owned(),
-            units => format!("{units} units sold twice"),
+            0 => "nothing oversold".to_owned(),
+            units => format!("{units} units oversold"),
         };
         let fill = offers.fill().map(|fill| format!(", {fill} % of the stock on sale"));
         let (seconds, fill) = (elapsed.as_secs(), fill.unwrap_or_default());

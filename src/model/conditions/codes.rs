@@ -15,13 +15,15 @@ pub struct CodeSpec {
     pub text: &'static str,
     /// The template of the next step. It fits the console and the command line alike.
     pub cure: &'static str,
+    /// The commands and setting keys behind the fix, or empty. Merchants do not see it.
+    pub operator_hint: &'static str,
 }
 
 /// Declares [`Code`], and a constructor of [`Condition`] for each row. Its name is the code in the API. An empty argument
 /// is a missing parameter.
 macro_rules! codes {
     ($($code:ident = $name:ident($($parameter:ident),*): $kind:ident, $severity:ident, $action:ident,
-        $text:literal, $cure:literal;)+) => {
+        $text:literal, $cure:literal $(, $hint:literal)?;)+) => {
         /// The exact cause of a condition.
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Code { $($code),+ }
@@ -46,6 +48,7 @@ macro_rules! codes {
                         parameters: &[$(stringify!($parameter)),*],
                         text: $text,
                         cure: $cure,
+                        operator_hint: concat!("" $(, $hint)?),
                     }),+
                 }
             }
@@ -71,20 +74,23 @@ codes! {
         "Use another server. Empty the disk of this one, and let it join as a new node.";
     NoCluster = no_cluster(): NoMajority, Critical, OpenSystem,
         "This server is in no cluster yet. Its numbers may be old, and it can record nothing.",
-        "Run `stockraft cluster init`, or add it to a cluster and check that the members reach its peer port.";
+        "Bootstrap a cluster, or add it to one and check that the members reach its peer port.",
+        "To bootstrap one, run `stockraft cluster init`.";
     NoMajority = no_majority(reached, voters): NoMajority, Critical, OpenSystem,
         "This server reaches only {reached} of {voters} servers, counting itself. Its numbers may be old, and it can record nothing.",
-        "Start the other servers, or fix the network between them. If their disks are lost, see `stockraft cluster recover \
-         --help`.";
+        "Start the other servers, or fix the network between them.",
+        "If their disks are lost, see `stockraft cluster recover --help`.";
     NoLeader = no_leader(): NoMajority, Critical, OpenSystem,
         "This server does not reach the leader. Its numbers may be old, and it can record nothing.",
         "The servers elect a new one within seconds. If this lasts, check the network between them.";
     MemberDown = member_down(server, needed): Server, Error, OpenSystem,
         "{server} does not respond.< If one more fails, nothing can be recorded: the cluster needs {needed:server}.>",
-        "Start it again, or remove it from the cluster. If it has a new address, run `stockraft cluster update`.";
+        "Start it again, or remove it from the cluster.",
+        "If it has a new address, run `stockraft cluster update`.";
     MemberCertificate = member_certificate(server, needed): Server, Error, OpenSystem,
         "{server} does not respond.< If one more fails, nothing can be recorded: the cluster needs {needed:server}.>",
-        "Run `stockraft check` on both servers, and replace the certificate that it names.";
+        "Check the certificates of both servers, and replace the invalid one.",
+        "Run `stockraft check` on both servers to find it.";
     MemberBehind = member_behind(server): Server, Error, OpenSystem,
         "{server} is far behind the others.",
         "If this lasts, check its disk and its network.";
@@ -103,7 +109,8 @@ codes! {
         "It continues by itself. Start or fix the servers that it waits for, or remove them.";
     KeyNotExported = key_not_exported(): Setup, Warning, None,
         "The cluster key was rotated. The credentials in new backups need the new key.",
-        "Run `stockraft cluster export-key FILE`, and keep the file apart from the backups.";
+        "Export the new key, and keep the file apart from the backups.",
+        "Run `stockraft cluster export-key FILE`.";
     UpgradePending = upgrade_pending(): Setup, Warning, OpenSystem,
         "Some members run an earlier release.",
         "Upgrade them.";
@@ -148,10 +155,12 @@ codes! {
     HistoryDamaged = history_damaged(server): Server, Error, None,
         "{server} has a damaged history. Its stock levels are right, but it makes no backups.",
         "Check its disk. It fetches the history from another server by itself. If no other server has it, \
-         rebuild it from the log and the last backup, as docs/operate/damage.md describes.";
+         rebuild it from the log and the last backup.",
+        "Follow docs/operate/damage.md.";
     RaftDamaged = raft_damaged(server): Server, Error, None,
         "{server} has a damaged log or snapshot, and would not start again.",
-        "Make a backup before you stop it, and check its disk. Then follow docs/operate/damage.md.";
+        "Make a backup before you stop it, and check its disk.",
+        "Then follow docs/operate/damage.md.";
     InboxDamaged = inbox_damaged(server): Server, Error, None,
         "{server} has a damaged inbox.",
         "Check its disk, and restart it while it reaches the leader. It then polls for lost orders.";
@@ -278,8 +287,9 @@ codes! {
         "<{advice}. >Until it responds, sales may be missing from the stock.";
     PollsLimited = polls_limited(channel): ShopDown, Critical, OpenChannel,
         "{channel} refuses polls because of its rate limit, so sales may be missing from the stock.",
-        "Other apps may use up the account's calls. Poll less often: in the connection's further settings, raise \
-         poll.every, or shorten poll.reach before the first poll.";
+        "Other apps may use up the account's calls. Poll less often: in the shop's connection, under “More”, raise \
+         “Poll interval”, or shorten “Order history” before the first poll.",
+        "The settings are `poll.every` and `poll.reach`.";
     PushesFailing = pushes_failing(channel, products): ShopDown, Critical, OpenChannel,
         "{channel} cannot be reached, and may sell units that are gone: quantities cannot be set or read.< Out of date: \
          {products}.>",
@@ -324,13 +334,16 @@ codes! {
         "Get a new one, and enter it. For a channel in the config file, put it there with its expiry date.";
     ApiVersionRetires = api_version_retires(channel, version, day): ShopWarning, Warning, OpenChannel,
         "{channel} uses version {version} of its service's API, which is retired on {day}. Calls may then fail.",
-        "Upgrade stockraft. If the channel has the setting api.version, remove it or set a later one.";
+        "Upgrade stockraft. If the shop's connection has an “API version” under “More”, clear it or enter a later one.",
+        "The setting is `api.version`.";
     ApiVersionDiffers = api_version_differs(channel, asked, served): ShopWarning, Warning, OpenChannel,
         "{channel} responds in version {served} of its API instead of {asked}, so orders or quantities may be misread.",
-        "Upgrade stockraft. If the channel has the setting api.version, remove it or set a later one.";
+        "Upgrade stockraft. If the shop's connection has an “API version” under “More”, clear it or enter a later one.",
+        "The setting is `api.version`.";
     CredentialsLocked = credentials_locked(channel, server): ShopWarning, Error, RenewCredentials,
         "{server} lacks the key of the credentials of {channel}. It receives, polls and pushes nothing for it.",
-        "Enter the credentials again, or run `stockraft cluster import-key FILE`.";
+        "Enter the credentials again, or import the cluster key.",
+        "To import it, run `stockraft cluster import-key FILE`.";
     ConnectionOverridden = connection_overridden(channel, server): ShopWarning, Warning, None,
         "{server} also has {channel} in its config file, which overrides the connection.",
         "Remove the channel from that file.";
@@ -352,14 +365,17 @@ codes! {
     WebhooksStranded = webhooks_stranded(channel, address): ShopWarning, Warning, Connect,
         "{channel} sends its webhooks to a lost server at {address}, and no other server has a public address. Sales are \
          found late.",
-        "Start that server, set listen.public_urls on another one, or change the public address in the shop's connection.";
+        "Start that server, give another one a public address, or change the public address in the shop's connection.",
+        "A server's public addresses are its `listen.public_urls`.";
     WebhooksPinned = webhooks_pinned(channel, address): ShopWarning, Warning, Connect,
         "{channel} sends its webhooks to a lost server at {address}, and that address was entered by hand. Sales are found \
          late.",
         "Start that server, or enter the address of another one, both at the shop and in its connection here.";
     WebhookFailoverOff = webhook_failover_off(channel, address): ShopWarning, Warning, Connect,
         "{channel} sends its webhooks to a lost server at {address}, and its failover is off. Sales are found late.",
-        "Start that server, point the address at another one, or remove the channel's failover_after.";
+        "Start that server, point the address at another one, or clear “Webhook failover delay” under “More” in the \
+         shop's connection.",
+        "The setting is `failover_after`.";
     WebhookMoveFailed = webhook_move_failed(channel, address): ShopWarning, Warning, Connect,
         "The webhooks of {channel} could not be moved to {address}. Sales are found late.",
         "Check that the shop reaches that address, and that its credentials may change webhooks.";
@@ -369,7 +385,8 @@ codes! {
     WebhooksSilentAfterLoss = webhooks_silent_after_loss(channel): ShopWarning, Warning, OpenChannel,
         "The webhooks of {channel} have stopped arriving, and may go to a server that is down or was replaced.",
         "Point their address or its load balancer at a running server. For automatic failover, set the public \
-         address in the shop's connection to one of a server's listen.public_urls.";
+         address in the shop's connection to that of one server.",
+        "A server's public addresses are its `listen.public_urls`.";
     CheckoutsUnchecked = checkouts_unchecked(channel, checkouts): ShopWarning, Warning, OpenChannel,
         "{channel} got no response in time, and let {checkouts:checkout} proceed without a stock check.",
         "Their orders count as usual. If no server was down, check that the shop reaches the servers.";
@@ -382,8 +399,9 @@ codes! {
     WebhooksForeign = webhooks_foreign(channel, site): ShopWarning, Warning, OpenChannel,
         "For {channel}, webhooks come from \"<{site}>\", which is not its address. Their orders count only if the shop's API \
          confirms them.",
-        "If that is the shop itself, add it to the channel's `sites` in the config file. If it is a copy, switch its webhooks \
-         off.";
+        "If that is the shop itself, add it to “Other shop addresses” under “More” in its connection. If it is a copy, \
+         switch its webhooks off.",
+        "The setting is `sites`.";
 
     // The settings of a channel
     Paused = paused(channel): NotUpdated, Critical, Resume,

@@ -27,10 +27,10 @@ pub fn cure(kind: ChannelKind, error: &ApiError) -> &'static str {
     match error {
         ApiError::NotFound(_) => "Check api.base_url",
         ApiError::Unauthorised(_) => {
-            "Check the rights and credentials that the page of the kind lists in the documentation"
+            "Check the permissions and credentials that the page of the kind lists in the documentation"
         }
         ApiError::Unreadable(_) => {
-            "The service answers in another form than this release reads. Look for a newer release"
+            "The service responds in another form than this release reads. Look for a newer release"
         }
         ApiError::Unreachable(_) | ApiError::Unavailable { .. } | ApiError::Limited { .. } => {
             "It is tried again by itself"

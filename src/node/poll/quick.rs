@@ -228,7 +228,7 @@ impl QuickPolls {
         let sells = self.changed.is_some_and(|at| at.elapsed() < SELLS_FOR);
         let took = self.took.iter().min().copied().unwrap_or_default();
         let bounds = [
-            (took * if sells { SELLING_PARTS } else { IDLE_PARTS }, "the channel answers slowly"),
+            (took * if sells { SELLING_PARTS } else { IDLE_PARTS }, "the channel responds slowly"),
             (allowed.interval_min(), "the channel's rate allows no more"),
             (self.after_limit, "the channel limited the calls"),
             (self.after_failure, "the last poll failed"),

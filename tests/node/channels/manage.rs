@@ -76,7 +76,7 @@ async fn a_channel_goes_live_is_closed_and_is_removed() {
     says(&format!("channel export shopify {file}"), "quantities").await;
     says(
         &format!("stock import {file} --dry-run"),
-        "1 level up by 7 units, 2 levels down by 6 units",
+        "7 units added to 1 stock level, 6 units removed from 2 stock levels",
     )
     .await;
     says("channel add shopify", "shopify").await;

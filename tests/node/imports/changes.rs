@@ -57,7 +57,11 @@ async fn a_wrong_file_is_previewed_and_undone() {
     let preview = sent(node, "stock import FILE --dry-run", zeros);
     assert_says(
         &preview,
-        &["2 levels down by 65 units", "2 of 2 listings at shopify go to 0", "is \"CUP\" meant?"],
+        &[
+            "65 units removed from 2 stock levels",
+            "2 of 2 listings at shopify go to 0",
+            "is \"CUP\" meant?",
+        ],
     );
     shows(store, &[("MUG", 40), ("CUP", 25)]).await;
     store.sell_one("MUG", 3).unwrap();

@@ -36,6 +36,9 @@ fn the_page_is_current() {
             if !spec.cure.is_empty() {
                 details.push(format!("- **Fix:** {}", sentence(spec.cure)));
             }
+            if !spec.operator_hint.is_empty() {
+                details.push(format!("- **For operators:** {}", spec.operator_hint));
+            }
             page.add(details.join("\n"));
         }
     }

@@ -85,7 +85,7 @@ pub(crate) async fn pair(
     let (channel, secret) = channel
         .and_then(|channel| Some((channel, checkout::secrets(channel).into_iter().next()?)))
         .ok_or_else(|| {
-            wrong("this node has no shared secret of the channel: add one to its `secrets`")
+            wrong("this node has no shared secret of the channel: add one to its secrets in the config file")
         })?;
     let urls = checkout::urls(&admin.config, admin.read().state().data(), channel);
     if urls.is_empty() {

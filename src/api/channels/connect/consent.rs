@@ -50,7 +50,7 @@ pub(super) async fn begin(
     if public.is_none()
         && kind.consent.map(|consent| consent.returns) == Some(ConsentReturn::Posted)
     {
-        return Err(wrong("the shop sends its key to the public address of stockraft. Enter that address (webhook_url), or the key itself".into()));
+        return Err(wrong("the shop sends its key to the public address of stockraft. Enter that address as webhook_url, or the key itself".into()));
     }
     let callback = format!("{}{CONSENTS}{name}/{state}", public.unwrap_or_default());
     let url = connect::consent_page(kind, &wanted.settings, &state, &callback).map_err(wrong)?;

@@ -166,7 +166,7 @@ pub(crate) fn ready(admin: &AdminApi, name: &str) -> Result<Channel, Problem> {
         .ok_or_else(|| Problem::missing(format!("there is no channel {name:?}")))?;
     if data.connections.stage(name) < Stage::Opening {
         let why = format!(
-            "its orders and quantities are still being read: `stockraft channel connect {name}` shows how far"
+            "its orders and quantities are still being read: try again when the connection of {name} has finished these steps"
         );
         return Err(Problem::conflict("connecting", why));
     }
@@ -237,7 +237,7 @@ pub(crate) async fn post(
         }
         Some(OpeningSource::Shop) if is_told => {
             let why = format!(
-                "{name:?} is or was live, so it shows what the ledger has told it: count the stock instead"
+                "{name:?} is or was live, so it shows the quantities that were sent to it: count the stock instead"
             );
             return Err(Problem::conflict("live", why));
         }

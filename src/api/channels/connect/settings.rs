@@ -212,7 +212,7 @@ impl Wanted {
             faults.insert(0, format!("{why}, so the credentials must be given again"));
         }
         if self.settings.get("shadow").is_some() {
-            faults.push("shadow: `channel live` and `channel shadow` switch it".into());
+            faults.push("shadow: this is not a connection setting. Go live, or return to shadow mode, after connecting".into());
         }
         self.secret()?;
         if faults.is_empty() { Ok(()) } else { Err(wrong(faults.join("\n"))) }

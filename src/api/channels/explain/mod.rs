@@ -301,7 +301,8 @@ impl ExplainPath<'_> {
         step("available_to_sell", Some(allocation.available_to_sell), bounds);
         let unheard = "missing on the channel: sales whose orders are on their way";
         step("unheard", Some(listing.missing()), unheard.into());
-        let unresolved = "taken off sale by a push without an answer, or sold, alone or in a kit";
+        let unresolved =
+            "taken off sale by a push without a response, or sold, alone or in a bundle";
         step("unresolved", Some(listing.doubtful()), unresolved.into());
         let held = listing.held()
             + self.withheld

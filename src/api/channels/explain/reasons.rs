@@ -64,7 +64,7 @@ impl ExplainPath<'_> {
         if listing.uncounted && listing.uncounted_units.is_none() {
             return Some(format!(
                 "the channel showed {shown} when it was first read, and the ledger never counted this SKU: import a \
-                 level, book an adjustment, or accept the channel's quantity in the attention list"
+                 level, record an adjustment, or accept the channel's quantity in the attention list"
             ));
         }
         if allocation.room == RaiseLimit::Disputed {
@@ -90,7 +90,7 @@ impl ExplainPath<'_> {
             let push = listing.unanswered.filter(|push| push.most > allocation.desired)?;
             let (most, until) = (push.most, rfc3339(push.until));
             return Some(format!(
-                "a push had no answer, so it may show up to {most} until {until}"
+                "a push had no response, so it may show up to {most} until {until}"
             ));
         }
         let why = self.not_pushed().unwrap_or_else(|| DUE.into());
@@ -121,9 +121,7 @@ impl ExplainPath<'_> {
         }
         if known.definition.shadow {
             let desired = allocation.desired;
-            return Some(format!(
-                "the channel is in shadow: it would be told {desired}, and is not"
-            ));
+            return Some(format!("the channel is in shadow: going live would set it to {desired}"));
         }
         if let Some(paused) = known.paused.as_ref().filter(|_| known.is_paused(data.now)) {
             return Some(format!("the channel is paused: {}", paused.why));
@@ -152,7 +150,7 @@ impl ExplainPath<'_> {
             return Some("what it shows is not certain; it is read back first".into());
         }
         if let Some(push) = listing.in_flight {
-            return Some(format!("a push of {} has no answer yet", push.quantity));
+            return Some(format!("a push of {} has no response yet", push.quantity));
         }
         listing.paused_for(allocation.desired).map(|until| {
             format!(

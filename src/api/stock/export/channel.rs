@@ -53,7 +53,7 @@ pub(crate) async fn export(
     let id = found.map(|(id, _)| *id).ok_or_else(|| {
         let which = wanted.change.map(|id| format!(" with change {id}")).unwrap_or_default();
         Problem::missing(format!(
-            "no quantities of {name:?} are kept{which}. `stockraft channel live` keeps them for 90 days: see `stockraft change list`"
+            "no quantities of {name:?} are kept{which}. Going live keeps them for 90 days: see the list of changes"
         ))
     })?;
     let format = wanted.format.unwrap_or(ExportFormat::Csv);

@@ -34,7 +34,7 @@ const TRY_AGAIN: [u64; 1] = [25_604];
 /// Errors for an invalid quantity: "must be greater than 0", if the account has no out-of-stock control.
 const INVALID_QUANTITY: [u64; 2] = [25_004, 25_709];
 /// Only an error for an item says that eBay does not know it.
-const LEFT_OUT: &str = "eBay's answer leaves the item out";
+const LEFT_OUT: &str = "eBay's response leaves the item out";
 const NO_ZERO: &str = "eBay refuses a quantity of 0 and goes on selling the listing. Switch on the out-of-stock option \
     in the seller's preferences at eBay, or end the listing there";
 
@@ -145,7 +145,7 @@ impl EbayClient {
         }
         let answer: Result<Responses, _> = json::read(&answer.changed()?);
         let answer =
-            answer.map_err(|_| PushError::Unknown("the answer has no responses".into()))?;
+            answer.map_err(|_| PushError::Unknown("the response has no results".into()))?;
         Ok(answer.responses)
     }
 }
@@ -330,7 +330,9 @@ impl Response {
             25_702 | 25_707 | 25_710 => {
                 ": the listing's id must be the SKU of an inventory item of the Inventory API, or its api must be trading"
             }
-            25_026 => ": ask eBay for a higher selling limit, or set `max` in the policy",
+            25_026 => {
+                ": ask eBay for a higher selling limit, or set a maximum quantity for this shop"
+            }
             25_713 => ": offer_id must be of a published offer of this SKU",
             25_759 => ": fewer than an auction is promised; lower the auction's allocation",
             _ => "",

@@ -317,7 +317,7 @@ fn refused(fault: &TradingFault, quantity: i64) -> RowOutcome {
         }
         INVALID_QUANTITY if quantity == 0 => RowOutcome::Held(format!("{NO_ZERO} ({why})")),
         SELLING_LIMIT if quantity > 0 => RowOutcome::Failed(format!(
-            "{why}: ask eBay for a higher selling limit, or set `max` in the policy"
+            "{why}: ask eBay for a higher selling limit, or set a maximum quantity for this shop"
         )),
         // A listing may be revised 250 times a day, and not while it is on hold.
         _ if quantity == 0 || fault.message.contains("revis") => RowOutcome::Held(why),

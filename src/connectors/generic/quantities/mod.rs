@@ -75,7 +75,7 @@ impl AdapterClient {
             return Err(error);
         }
         let answers: AdapterAnswers = read(&answer.changed()?)
-            .map_err(|why| PushError::Unknown(format!("the answer cannot be read: {why}")))?;
+            .map_err(|why| PushError::Unknown(format!("the response cannot be read: {why}")))?;
         Ok(rows.iter().map(|row| answers.became(row)).collect())
     }
 }
@@ -166,7 +166,7 @@ impl QuantityApi for AdapterClient {
             return Err(error);
         }
         let answers: AdapterAnswers = read(&answer.success()?)
-            .map_err(|why| PushError::Refused(format!("the answer cannot be read: {why}")))?;
+            .map_err(|why| PushError::Refused(format!("the response cannot be read: {why}")))?;
         compared::answered(places.iter().map(|place| answers.shown(&place.sku)).collect())
     }
 }
@@ -176,11 +176,11 @@ impl AdapterAnswers {
     fn about(&self, sku: &str) -> Result<&RowAnswer, String> {
         let mut about = self.rows.iter().flatten().filter(|row| row.sku.text() == sku);
         let Some(first) = about.next() else {
-            return Err("the adapter's answer has no row for this SKU, which is text".into());
+            return Err("the adapter's response has no row for this SKU, which is text".into());
         };
         if about.any(|other| other != first) {
             return Err(
-                "the adapter's answer has rows for this SKU that contradict each other".into()
+                "the adapter's response has rows for this SKU that contradict each other".into()
             );
         }
         Ok(first)
@@ -238,11 +238,12 @@ impl RowAnswer {
 
     /// The shown units. A number below zero counts units sold on backorder, so the shop shows 0.
     fn units(&self) -> Result<i64, String> {
-        let shown = self.shown.as_ref().ok_or("the adapter's answer does not say what is shown")?;
+        let shown =
+            self.shown.as_ref().ok_or("the adapter's response does not say what is shown")?;
         let units =
-            shown.whole().map_err(|why| format!("the adapter's answer: shown: {why}"))?.max(0);
+            shown.whole().map_err(|why| format!("the adapter's response: shown: {why}"))?.max(0);
         if units > QUANTITY_MAX {
-            return Err(format!("the adapter's answer: shown: {units} is out of range"));
+            return Err(format!("the adapter's response: shown: {units} is out of range"));
         }
         Ok(units)
     }
@@ -250,8 +251,8 @@ impl RowAnswer {
 
 fn unknown(status: Option<&str>) -> String {
     status.map_or_else(
-        || "the adapter's answer has no status for this SKU".into(),
-        |status| format!("the adapter's answer has the unknown status {:?}", quoted(status)),
+        || "the adapter's response has no status for this SKU".into(),
+        |status| format!("the adapter's response has the unknown status {:?}", quoted(status)),
     )
 }
 

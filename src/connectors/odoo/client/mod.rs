@@ -17,7 +17,7 @@ use super::version::Version;
 use crate::api::{ApiAnswer, ApiCall, ApiError, ChannelApi, Credential, NoAnswer, quoted};
 
 /// The error for a server that answers neither protocol.
-pub(super) const NO_API: &str = "no API of Odoo answers there. Odoo 19 and later have /json/2, and Odoo 15 to 18 have /jsonrpc: look at \
+pub(super) const NO_API: &str = "no API of Odoo responds there. Odoo 19 and later have /json/2, and Odoo 15 to 18 have /jsonrpc: look at \
     api.base_url, and set api.database if the host has several";
 /// Names of the argument that JSON-RPC takes first and without a name.
 const FIRST: [&str; 2] = ["ids", "vals_list"];

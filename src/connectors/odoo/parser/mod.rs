@@ -119,7 +119,7 @@ pub fn parse(_headers: &HeaderMap, body: Verified<'_>, settings: &MoveSettings) 
             if settings.polled {
                 Ok(Understood::Ignored(why.into()))
             } else {
-                Err(format!("{why}. Give the channel an api, or book it by hand"))
+                Err(format!("{why}. Give the channel an api, or record it by hand"))
             }
         }
         "stock.move" => moved(&record, settings, &Picked::new()).map(Understood::from),

@@ -31,7 +31,7 @@ pub(super) fn all(body: &[u8]) -> Result<Vec<Value>, String> {
     let records: Vec<Value> = json::read(body)?;
     let mut known = BTreeSet::new();
     let twice = records.iter().filter_map(|one| id(one).ok()).find(|id| !known.insert(*id));
-    twice.map_or(Ok(records), |id| Err(format!("record {id} was told twice")))
+    twice.map_or(Ok(records), |id| Err(format!("record {id} was returned twice")))
 }
 
 /// Groups records by the id of another record in `field`.

@@ -130,7 +130,7 @@ impl SaleRecords<'_> {
         let lines = lines.map(Vec::as_slice).unwrap_or_default();
         for named in order.get("order_line").and_then(Value::as_array).into_iter().flatten() {
             if !lines.iter().any(|line| line.get("id") == Some(named)) {
-                return Err(format!("line {named} of the order was not told"));
+                return Err(format!("line {named} of the order was not returned"));
             }
         }
         let moves: Vec<&Value> = lines.iter().flat_map(|line| self.moves_of(line)).collect();

@@ -94,7 +94,7 @@ impl OdooStockClient {
             return Err(error);
         }
         serde_json::from_slice(&answer.changed()?)
-            .map_err(|_| PushError::Unknown("the answer is no JSON".into()))
+            .map_err(|_| PushError::Unknown("the response is no JSON".into()))
     }
 
     /// The records of a model. If a reading fails, no row is at fault.
@@ -109,7 +109,7 @@ impl OdooStockClient {
                 error => compared::unset(error),
             })?;
         channels::json::shaped(&records)
-            .map_err(|_| PushError::Refused(format!("the answer is no list of {model}")))
+            .map_err(|_| PushError::Refused(format!("the response is no list of {model}")))
     }
 
     /// The stock at some places.
@@ -230,7 +230,7 @@ impl OdooStockClient {
             ids => ids?,
         };
         let ids: Vec<u64> = serde_json::from_value(ids)
-            .map_err(|_| PushError::Refused("the answer is no list of ids".into()))?;
+            .map_err(|_| PushError::Refused("the response is no list of ids".into()))?;
         let mut rest = ids.iter().copied();
         for one in &mut wanted {
             one.ids = rest.by_ref().take(one.counts.len()).collect();

@@ -131,7 +131,7 @@ impl ShopifyClient {
         let answer = self.store.change(query, variables).await?;
         check_status(&answer)?;
         channels::json::read(&answer.body)
-            .map_err(|error| PushError::Unknown(format!("the answer is no GraphQL: {error}")))
+            .map_err(|error| PushError::Unknown(format!("the response is no GraphQL: {error}")))
     }
 }
 
@@ -177,7 +177,7 @@ impl QuantityApi for ShopifyClient {
         let errors = answered.value.pointer("/inventorySetQuantities/userErrors").cloned();
         let errors: Vec<UserError> = errors
             .and_then(|errors| channels::json::shaped(&errors).ok())
-            .ok_or_else(|| PushError::Unknown("the answer has no userErrors".into()))?;
+            .ok_or_else(|| PushError::Unknown("the response has no userErrors".into()))?;
         let outcomes = outcomes(rows.len(), &errors)?;
         let mut known = self.aside.lock();
         for (row, outcome) in rows.iter().zip(&outcomes) {
@@ -215,7 +215,7 @@ impl QuantityApi for ShopifyClient {
             error => error,
         })?;
         let nodes = answered.value.get("nodes").and_then(Value::as_array);
-        let nodes = nodes.ok_or_else(|| PushError::Unknown("the answer has no nodes".into()))?;
+        let nodes = nodes.ok_or_else(|| PushError::Unknown("the response has no nodes".into()))?;
         let mut known = self.aside.lock();
         let shown = places.iter().map(|place| {
             let node = nodes.iter().find(|node| node["id"].as_str() == Some(&place.listing))?;
@@ -264,7 +264,7 @@ impl GraphQl {
             return Err(error);
         }
         let cost = self.extensions.and_then(|extensions| extensions.cost);
-        let value = self.data.ok_or_else(|| PushError::Unknown("the answer is empty".into()))?;
+        let value = self.data.ok_or_else(|| PushError::Unknown("the response is empty".into()))?;
         Ok(TimedAnswer { value, wait: wait(cost.as_ref(), MUTATION_COST) })
     }
 

@@ -186,8 +186,8 @@ pub fn order(body: &[u8]) -> Result<Option<PolledRecord>, String> {
         order: Option<Option<Value>>,
     }
     let Data { order } = data(body)?;
-    let order = order.ok_or("an answer to another question")?;
-    let too_large = |_, _| Err("the order is larger than one answer".to_string());
+    let order = order.ok_or("a response to another question")?;
+    let too_large = |_, _| Err("the order is larger than one response".to_string());
     let understand =
         |order: &Value| json::shaped::<Node>(order)?.understood(ORDER_LIST_MAX, too_large);
     Ok(order.map(|order| PolledRecord::order(&order, understand(&order))))
@@ -290,9 +290,12 @@ pub(super) fn data<T: for<'de> Deserialize<'de>>(body: &[u8]) -> Result<T, Strin
     };
     if failed {
         let message = answer.errors.pointer("/0/message").and_then(Value::as_str);
-        return Err(format!("the API answers: {}", json::shortened(message.unwrap_or("an error"))));
+        return Err(format!(
+            "the API responds: {}",
+            json::shortened(message.unwrap_or("an error"))
+        ));
     }
-    let data = answer.data.ok_or("an answer without data")?;
+    let data = answer.data.ok_or("a response without data")?;
     json::shaped(&data)
 }
 

@@ -129,12 +129,12 @@ async fn find_api(
     let is_json = serde_json::from_slice::<Value>(&answer.body).is_ok();
     match answer.status {
         StatusCode::NOT_FOUND => exam.fault(
-            "no API of WooCommerce answers at this address",
+            "no API of WooCommerce responds at this address",
             "Give the address of the shop's home page, and check that WooCommerce is active. If the permalinks are \
              Plain, choose others in Settings > Permalinks",
         ),
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN if !is_json => exam.fault(
-            format!("a login or a firewall answers {} in place of the API", answer.status),
+            format!("a login or a firewall responds with {} in place of the API", answer.status),
             "Let calls of /wp-json/ pass it",
         ),
         _ => return parsed::<Vec<Value>>(answer).map(|_| Some(store)),

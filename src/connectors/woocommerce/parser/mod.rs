@@ -95,7 +95,7 @@ fn resource_of(body: &[u8]) -> Result<Value, String> {
 fn refuse_error(value: &Value) -> Result<(), String> {
     match (value.get("code").and_then(Value::as_str), value.get("message")) {
         (Some(code), Some(_)) if value.get("id").is_none() => {
-            Err(format!("the shop told an error in its place: {:?}", shortened(code)))
+            Err(format!("the shop returned an error in its place: {:?}", shortened(code)))
         }
         _ => Ok(()),
     }

@@ -108,7 +108,7 @@ impl WoocommerceClient {
             return Err(error);
         }
         serde_json::from_slice(&answer.changed()?)
-            .map_err(|_| PushError::Unknown("the answer is no JSON".into()))
+            .map_err(|_| PushError::Unknown("the response is no JSON".into()))
     }
 
     /// Sends one batch. A relative row whose difference the store may have ignored is [`RowOutcome::Untouched`].
@@ -128,7 +128,8 @@ impl WoocommerceClient {
         let call = ApiCall::post(&path(parent)).segment("batch").json(&json!({ "update": rows }));
         let answer = self.call(call, wanted.len(), CallSort::Batch).await?;
         let updated = answer.get("update").and_then(Value::as_array);
-        let updated = updated.ok_or_else(|| PushError::Unknown("the answer has no rows".into()))?;
+        let updated =
+            updated.ok_or_else(|| PushError::Unknown("the response has no rows".into()))?;
         let of = |id: u64| updated.iter().find(|row| row.get("id") == Some(&json!(id)));
         let outcome = |(id, sent): &(u64, QuantityRow)| {
             // A row without a result may have been set.
@@ -179,8 +180,9 @@ impl ReadFirst for WoocommerceClient {
                 .query("per_page", &BATCH_MAX.to_string())
                 .query("_fields", FIELDS);
             let listed = match self.call(uncached(call), ids.len(), CallSort::Reading).await {
-                Ok(listed) => serde_json::from_value::<Vec<Product>>(listed)
-                    .map_err(|_| PushError::Refused("the answer is no list of products".into()))?,
+                Ok(listed) => serde_json::from_value::<Vec<Product>>(listed).map_err(|_| {
+                    PushError::Refused("the response is no list of products".into())
+                })?,
                 // Its parent is at fault.
                 Err(PushError::Suspect(why)) => {
                     for (place, _) in members {

@@ -11,6 +11,7 @@ use crate::reply::{self, Done, Outcome, Refusal};
 use crate::views::{changes, files};
 use crate::visit::Visit;
 use client::ApiCall;
+use connectors::ChannelKind;
 use model::OpenEnum;
 use model::changes::Imported;
 use model::connect::{
@@ -20,6 +21,29 @@ use model::connect::{
 
 /// Differences between the shop and the stock that are shown.
 const DIFFERENCES: usize = 100;
+
+/// The settings under "More" that each kind has, with their hints.
+const COMMON_SETTINGS: [(&str, &str); 3] = [
+    ("poll.every", "time between checks for orders, such as 5m"),
+    ("poll.reach", "how far back the first poll reads, such as 60d"),
+    ("failover_after", "downtime until webhooks move to another server, such as 1m; 0s is never"),
+];
+/// The settings under "More" that only some kinds have.
+const KIND_SETTINGS: [(&str, &str); 6] = [
+    ("api.location_id", "where quantities are set, if there are several"),
+    ("api.version", "empty for the default"),
+    ("sites", "that also send its webhooks, separated by commas"),
+    ("orders.hold", "as set in the shop, such as 60m"),
+    ("orders.shipped", "custom order statuses, separated by commas"),
+    ("orders.cancelled", "custom order statuses, separated by commas"),
+];
+
+/// A field under "More".
+struct OptionalField {
+    key: &'static str,
+    label: &'static str,
+    hint: &'static str,
+}
 
 #[derive(Deserialize)]
 struct Wanted {
@@ -51,6 +75,20 @@ impl CredentialsPage {
     /// The value that a connected channel has. Credentials are never shown.
     fn value(&self, key: &str) -> &str {
         self.known.as_ref().and_then(|known| known.settings.get(key)).map_or("", String::as_str)
+    }
+
+    fn optional_fields(&self) -> Vec<OptionalField> {
+        let kind = ChannelKind::named(self.guide.kind.as_str());
+        let own = KIND_SETTINGS
+            .into_iter()
+            .filter(|(key, _)| kind.is_some_and(|kind| kind.settings.has_optional(key)));
+        COMMON_SETTINGS
+            .into_iter()
+            .chain(own)
+            .filter_map(|(key, hint)| {
+                Some(OptionalField { key, label: model::labels::label(key)?, hint })
+            })
+            .collect()
     }
 
     fn is_required(&self, key: &KindKey) -> bool {
@@ -164,6 +202,10 @@ impl ConnectForm {
             settings: settings.collect(),
             linking: None,
         };
+        // An optional field that had a value and is empty now returns to its default.
+        for key in visit.values("was_set") {
+            request.settings.entry(key).or_default();
+        }
         let chosen = super::chosen(visit);
         request.settings.extend(chosen.first().map(|first| ("location".into(), first.clone())));
         request
@@ -196,7 +238,11 @@ pub(super) async fn connect(visit: &Visit) -> Outcome {
     // The API names a field by its key in a config file.
     let labelled = |mut refusal: Refusal| {
         for KindKey { key, label, .. } in &guide.keys {
-            refusal.text = refusal.text.replace(key, &format!("“{label}”"));
+            let missing = format!("{key} is missing");
+            refusal.text = refusal
+                .text
+                .replace(&format!("{missing}: {label}"), &missing)
+                .replace(key, &format!("“{label}”"));
         }
         refusal
     };

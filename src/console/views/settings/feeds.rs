@@ -29,6 +29,7 @@ struct Input {
     location: Option<String>,
     hours: Option<u16>,
     is_supplier: bool,
+    private_redirects: bool,
 }
 
 pub(super) async fn page(visit: &Visit) -> Outcome {
@@ -39,7 +40,7 @@ pub(super) async fn page(visit: &Visit) -> Outcome {
 }
 
 pub(super) async fn add(visit: &Visit) -> Outcome {
-    let Input { feed, url, location, hours, is_supplier } = visit.input()?;
+    let Input { feed, url, location, hours, is_supplier, private_redirects } = visit.input()?;
     let (path, location) =
         (["v1", "feeds", feed.trim()], location.as_ref().unwrap_or(&feed).trim());
     if visit.find::<FeedDetails>(ApiCall::get(&path)).await?.is_some() {
@@ -60,6 +61,7 @@ pub(super) async fn add(visit: &Visit) -> Outcome {
         url,
         every_s: hours.map(|hours| u64::from(hours) * 3600),
         places,
+        private_redirects,
         ..FeedDefinition::default()
     };
     let added: FeedDetails = visit.fetch(ApiCall::put(&path).body(&definition)).await?;

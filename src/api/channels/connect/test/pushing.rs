@@ -170,10 +170,10 @@ impl TestRun {
                 format!("{} had a wrong signature", counted(newly_refused(), "webhook")),
                 if channel.is_connected {
                     format!(
-                        "Run `stockraft channel connect {name}`, which renews its subscriptions. Delete webhooks that were made by hand"
+                        "Connect {name} again, which renews its subscriptions. Delete webhooks that were made by hand"
                     )
                 } else {
-                    "Put the secret of the shop's webhooks into the channel's `secrets`".into()
+                    "Put the secret of the shop's webhooks into the channel's secrets in the config file".into()
                 },
             ),
             None => StepResult::failed(

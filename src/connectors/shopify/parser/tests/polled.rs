@@ -299,7 +299,7 @@ fn an_order_that_goes_on_is_fetched_by_itself() {
         let record = poll::orders(body.as_bytes()).unwrap().records.remove(0).understood;
         assert_eq!(facts(record) == std::slice::from_ref(&reload), in_page, "{order}");
         if is_larger {
-            assert_dead(&one(order), "larger than one answer");
+            assert_dead(&one(order), "larger than one response");
         } else {
             assert!(matches!(facts(one(order))[0], Fact::Image { .. }));
         }

@@ -1,0 +1,77 @@
+//! The names that merchants see for the settings of a shop.
+//!
+//! An error names a setting by its key, which the command line and the config file need. The console and mail show the
+//! label of its field instead.
+
+/// The labels of fields that are the same wherever they appear.
+const LABELS: [(&str, &str); 15] = [
+    ("api.location_id", "Channel location ID"),
+    ("api.refresh_token", "Refresh token"),
+    ("api.ru_name", "RuName"),
+    ("api.seller_id", "Merchant token"),
+    ("api.version", "API version"),
+    ("credential_ends", "Expiry date"),
+    ("failover_after", "Webhook failover delay"),
+    ("orders.cancelled", "Cancelled statuses"),
+    ("orders.hold", "Hold stock time"),
+    ("orders.shipped", "Shipped statuses"),
+    ("poll.every", "Poll interval"),
+    ("poll.reach", "Order history"),
+    ("sites", "Other shop addresses"),
+    ("sqs.queue_url", "URL of the SQS queue"),
+    ("webhook_url", "Public address of stockraft"),
+];
+
+/// Descriptions of the settings that each kind labels in its own way, and the controls that stand for flags.
+const DESCRIPTIONS: [(&str, &str); 15] = [
+    ("--challenge", "“Enable a new keyset”"),
+    ("--consent", "“Get the key from the shop”"),
+    ("--private-redirects", "“Allow private redirects”"),
+    ("api.alert_email", "the email address for alerts"),
+    ("api.base_url", "the shop's address"),
+    ("api.client_secret", "the client secret"),
+    ("api.database", "the database"),
+    ("api.login", "the login"),
+    ("api.redirect_url", "the redirect URL"),
+    ("api.token", "the API key"),
+    ("api.token_url", "the token URL"),
+    ("listen.public_urls", "a server's public address"),
+    ("rate.per_day", "the daily rate limit"),
+    ("sqs.access_key_id", "the AWS access key"),
+    ("sqs.secret_access_key", "the AWS secret access key"),
+];
+
+/// The label of a setting's field.
+#[must_use]
+pub fn label(key: &str) -> Option<&'static str> {
+    LABELS.iter().find(|(known, _)| *known == key).map(|(_, label)| *label)
+}
+
+/// The text with a label in place of each key. A key that is also a plain word stays.
+#[must_use]
+pub fn labelled(text: &str) -> String {
+    let replace = |word: &str| {
+        let key = word.trim_matches(|c: char| c.is_whitespace() || "().,:;".contains(c));
+        let described = DESCRIPTIONS.iter().find(|(known, _)| *known == key);
+        match (label(key), described) {
+            (Some(name), _) if key.contains(['.', '_']) => word.replace(key, &format!("“{name}”")),
+            (_, Some((_, description))) => word.replace(key, description),
+            _ => word.to_owned(),
+        }
+    };
+    text.split_inclusive(char::is_whitespace).map(replace).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::labelled;
+
+    // A host name or a plain word may look like a key.
+    #[test]
+    fn only_a_whole_key_is_replaced() {
+        assert_eq!(
+            labelled("Check api.base_url, and set poll.every.\nBoth sites use api.login.example."),
+            "Check the shop's address, and set “Poll interval”.\nBoth sites use api.login.example."
+        );
+    }
+}
