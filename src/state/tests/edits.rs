@@ -763,16 +763,19 @@ fn equal_sales_after_an_edit_raise_no_question() {
 // Another app copies the other shop's number. Taken for this shop's own sale, its units would come off twice without a question.
 #[test]
 fn a_copied_sale_after_an_edit_is_questioned() {
-    let mut shops = Shops::with(Accept, 1, 500);
-    shops.set(1, 468);
-    shops.sync();
-    shops.sell(1, 2);
-    shops.sell(0, 5);
-    shops.poll(1);
-    shops.set(0, 463);
-    shops.set(1, 463);
-    shops.rest();
-    assert_eq!((shops.available(), shops.drifts()), (493, vec![(-35, Some(EditDoubt::Repeated))]));
+    for (own, other) in [(2, 5), (5, 2)] {
+        let mut shops = Shops::with(Accept, 1, 500);
+        shops.set(1, 468);
+        shops.sync();
+        shops.sell(1, own);
+        shops.sell(0, other);
+        shops.poll(1);
+        shops.set(0, 468 - other);
+        shops.set(1, 468 - other);
+        shops.rest();
+        let drift = (own - other - 32, Some(EditDoubt::Repeated));
+        assert_eq!((shops.available(), shops.drifts()), (493, vec![drift]));
+    }
 }
 
 proptest! {

@@ -176,9 +176,9 @@ impl State {
             return;
         }
         let has_like = |of: &Listing| of.unexplained.edits().any(|found| edit.is_like(found));
-        // An order took its units off a larger edit, and this reading finds them again. They are no copy of another sale.
+        // An order took its units off a larger edit, and this reading finds exactly these again. They are no copy of another sale.
         let is_found_again =
-            |older: &Difference| (1..=older.marks.explained_units).contains(&-edit.units);
+            |older: &Difference| edit.units < 0 && older.marks.explained_units == -edit.units;
         let is_own_sale = before.unexplained.edits().any(is_found_again);
         let has_twin = !is_own_sale && siblings.iter().any(|(_, of)| has_like(of));
         let target =
