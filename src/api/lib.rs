@@ -68,6 +68,7 @@ use node::replica::{Frozen, Replica, Shared};
 use node::tls::NodeTls;
 use node::webhook::{CONSENTS, FEEDS, FeedUploads};
 pub use orders::directory::OrderDirectory;
+pub use stock::sales::SalesCache;
 
 /// Timeout of a commit that a request waits for.
 const AGREEMENT: Duration = Duration::from_secs(5);
@@ -130,6 +131,8 @@ pub struct AdminParts {
     pub turns: Turns,
     /// The means to sort orders.
     pub order_directory: Arc<OrderDirectory>,
+    /// The sums that are kept between two sales reports.
+    pub sales: Arc<SalesCache>,
     /// The results that are kept between two lists of what waits for a person.
     pub attention: attention::AttentionCache,
     /// The newest test of each channel on this node.

@@ -186,6 +186,7 @@ impl Node {
             settings_applied: tokio::sync::watch::Sender::new(0),
             turns: api::Turns::default(),
             order_directory: Arc::default(),
+            sales: Arc::default(),
             attention: api::attention::AttentionCache::default(),
             is_stopping: Arc::default(),
         };

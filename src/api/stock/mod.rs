@@ -10,11 +10,12 @@ pub(crate) mod movements;
 pub(crate) mod past;
 pub(crate) mod preorders;
 pub(crate) mod reorder;
-mod report;
 pub(crate) mod reservations;
+pub(crate) mod sales;
 pub(crate) mod search;
 pub(crate) mod shortfalls;
 pub(crate) mod skus;
+mod value;
 
 use axum::extract::State;
 use state::allocation::matches;
@@ -35,7 +36,7 @@ use node::replica::history::History;
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: get, list, movements, days::get, reorder::list, export::reorder::export, shortfalls::list,
         preorders::list, locations::get, location_kinds::list, export::export, export::channel::export, skus::get,
-        lifecycle::kits, reservations::get, reservations::list, report::sales, report::value, export::value::export;
+        lifecycle::kits, reservations::get, reservations::list, sales::get, value::get, export::value::export;
     Stock: movements::post;
     Write: reservations::post, reservations::confirm, reservations::release,
         reservations::extend, skus::put, lifecycle::rename, lifecycle::merge, lifecycle::archive,

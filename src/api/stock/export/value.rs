@@ -6,7 +6,7 @@ use axum::response::{IntoResponse, Response};
 use super::rows::{Cell, RowWriter};
 use super::{body, headers, turn};
 use crate::http::extract::Query;
-use crate::stock::report::{amount, valued_levels};
+use crate::stock::value::{amount, valued_levels};
 use crate::{AdminApi, Problem};
 use model::export::ExportFormat;
 use model::report::ValueQuery;
@@ -22,7 +22,9 @@ pub(crate) async fn export(
 ) -> Result<Response, Problem> {
     let turn = turn()?;
     let read = admin.look(move |frozen, history| {
-        Ok((valued_levels(frozen, history, &query)?, Box::new(frozen.data.clone()), frozen.index))
+        let mut levels = valued_levels(frozen, history, &query)?;
+        levels.sort_unstable_by(|a, b| (&a.sku, &a.location).cmp(&(&b.sku, &b.location)));
+        Ok((levels, Box::new(frozen.data.clone()), frozen.index))
     });
     let (levels, data, index) = read.await?;
     let rows = body(turn, move |out| {

@@ -1,0 +1,143 @@
+//! `/v1/report/sales`: the sold units by channel, read from the ledger.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use axum::extract::State;
+use parking_lot::Mutex;
+use state::limits::HOUR_MS;
+use state::notices::NoticeEvent;
+
+use crate::http::extract::Json;
+use crate::http::view;
+use crate::{AdminApi, Problem};
+use base::clock::now_ms;
+use model::report::SalesReport;
+use node::replica::Frozen;
+use node::replica::history::{History, HistoryError};
+
+/// The periods of the sales, in hours. The longest whose movements can be read is reported.
+const PERIODS: [u64; 4] = [1, 24, 72, 168];
+/// Movements that one request reads.
+const LINES_MAX: usize = 300_000;
+/// Log entries whose sales are cached as one sum.
+const BLOCK: u64 = 256;
+
+type UnitsByChannel = BTreeMap<String, i64>;
+
+/// The sales of whole blocks of the log, by their first index. Committed movements never change, so no sum gets stale.
+#[derive(Default)]
+pub struct SalesCache(Mutex<BTreeMap<u64, Vec<(String, i64)>>>);
+
+impl SalesCache {
+    /// Adds the sales of some log entries to `sold`. `read` sums uncached entries, or returns `None` to give up.
+    fn add<E>(
+        &self,
+        mut sold: UnitsByChannel,
+        mut entries: Range<u64>,
+        mut read: impl FnMut(Range<u64>) -> Result<Option<UnitsByChannel>, E>,
+    ) -> Result<Option<UnitsByChannel>, E> {
+        while !entries.is_empty() {
+            let start = entries.start;
+            let end = (start + 1).next_multiple_of(BLOCK).min(entries.end);
+            let is_whole = end - start == BLOCK;
+            let cached = self.0.lock().get(&start).filter(|_| is_whole).cloned();
+            let sums = if let Some(sums) = cached {
+                sums
+            } else {
+                let Some(sums) = read(start..end)?.map(Vec::from_iter) else { return Ok(None) };
+                self.0.lock().extend(is_whole.then(|| (start, sums.clone())));
+                sums
+            };
+            for (channel, units) in sums {
+                add_units(&mut sold, channel, units);
+            }
+            entries.start = end;
+        }
+        Ok(Some(sold))
+    }
+}
+
+fn add_units(sold: &mut UnitsByChannel, channel: String, units: i64) {
+    let sum = sold.entry(channel).or_default();
+    *sum = sum.saturating_add(units);
+}
+
+/// The units that each channel has sold in the last 7 days, and the number of shortfalls.
+#[utoipa::path(get, path = "/v1/report/sales", operation_id = "report_sales", tag = "stock",
+    responses((status = 200, body = SalesReport)))]
+pub(super) async fn get(State(admin): State<AdminApi>) -> Result<Json<SalesReport>, Problem> {
+    let cache = Arc::clone(&admin.sales);
+    let read = admin.look(move |frozen, history| {
+        report(frozen, history, &cache).map_err(|error| Problem::internal(error.to_string()))
+    });
+    read.await.map(Json)
+}
+
+fn report(
+    frozen: &Frozen,
+    history: &History,
+    cache: &SalesCache,
+) -> Result<SalesReport, HistoryError> {
+    let notices = frozen.data.notices.entries().iter();
+    let shortfalls =
+        notices.filter(|(_, of)| matches!(of.event, NoticeEvent::Shortfall { .. })).count();
+    let mut report =
+        SalesReport { hours: 0, sold: BTreeMap::new(), shortfalls: view::count(shortfalls) };
+    let (mut from, mut lines_left) = (frozen.index + 1, LINES_MAX);
+    for hours in PERIODS {
+        let end = from;
+        from =
+            history.first_after(now_ms().saturating_sub(hours * HOUR_MS), end.saturating_sub(1))?;
+        let read = |entries| read_sales(history, entries, &mut lines_left);
+        let Some(sold) = cache.add(report.sold.clone(), from..end, read)? else { break };
+        (report.hours, report.sold) = (hours, sold);
+    }
+    cache.0.lock().retain(|start, _| *start >= from);
+    Ok(report)
+}
+
+/// Sums the sales of log entries. Returns `None` if they have more than `lines_left` movements.
+fn read_sales(
+    history: &History,
+    entries: Range<u64>,
+    lines_left: &mut usize,
+) -> Result<Option<UnitsByChannel>, HistoryError> {
+    let mut sold = UnitsByChannel::new();
+    for line in history.between(entries.start, entries.end - 1) {
+        let Some(left) = lines_left.checked_sub(1) else { return Ok(None) };
+        *lines_left = left;
+        let (_, movement, _) = line?;
+        let units = super::days::sign(&movement) * movement.quantity;
+        if let Some(channel) = movement.channel.filter(|_| units != 0) {
+            add_units(&mut sold, channel, units);
+        }
+    }
+    Ok(Some(sold))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // A period begins and ends inside a block, and the newest block still grows.
+    #[test]
+    fn only_whole_blocks_are_cached() {
+        let cache = SalesCache::default();
+        let units = |entries: Range<u64>| {
+            UnitsByChannel::from([("shop".into(), entries.sum::<u64>().cast_signed())])
+        };
+        for (entries, uncached) in
+            [(10..600, 590), (10..700, 434), (0..768, 512), (0..768, 0), (256..300, 44)]
+        {
+            let mut read = 0;
+            let sold = cache.add(UnitsByChannel::new(), entries.clone(), |part| {
+                read += part.end - part.start;
+                Ok::<_, ()>(Some(units(part)))
+            });
+            assert_eq!((sold, read), (Ok(Some(units(entries))), uncached));
+        }
+        assert_eq!(cache.add(UnitsByChannel::new(), 0..1024, |_| Ok::<_, ()>(None)), Ok(None));
+    }
+}
