@@ -531,7 +531,14 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     /// poll began.
     async fn looked(&self, round: &PollRound) -> Result<(), AcceptError> {
         let name = self.channel.name.as_str();
-        if !self.cluster.look(|state| state.has_doubts(name)) {
+        let counts = self.cluster.look(|state| {
+            // A poll with replaced settings must not end the opening count of a warehouse that it has not read.
+            let connection = state.data().connections.known.get(name);
+            let is_outdated = self.channel.is_connected
+                && connection.is_some_and(|of| of.version > self.channel.connection_version);
+            state.has_doubts(name) && !is_outdated
+        });
+        if !counts {
             return Ok(());
         }
         let began = round.agreed;
