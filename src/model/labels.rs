@@ -23,7 +23,7 @@ const LABELS: [(&str, &str); 15] = [
 ];
 
 /// Descriptions of the settings that each kind labels in its own way, and the controls that stand for flags.
-const DESCRIPTIONS: [(&str, &str); 15] = [
+const DESCRIPTIONS: [(&str, &str); 22] = [
     ("--challenge", "“Enable a new keyset”"),
     ("--consent", "“Get the key from the shop”"),
     ("--private-redirects", "“Allow private redirects”"),
@@ -35,8 +35,15 @@ const DESCRIPTIONS: [(&str, &str); 15] = [
     ("api.redirect_url", "the redirect URL"),
     ("api.token", "the API key"),
     ("api.token_url", "the token URL"),
+    ("ingest.max_file", "the server's file size limit"),
     ("listen.public_urls", "a server's public address"),
+    ("location_id", "channel location ID"),
+    ("offer_id", "offer ID"),
+    ("outgoing.plain_http", "the server's list of plain HTTP hosts"),
+    ("parent_id", "parent ID"),
+    ("product_type", "the product type"),
     ("rate.per_day", "the daily rate limit"),
+    ("sells_from", "“It sells from”"),
     ("sqs.access_key_id", "the AWS access key"),
     ("sqs.secret_access_key", "the AWS secret access key"),
 ];
@@ -51,26 +58,60 @@ pub fn label(key: &str) -> Option<&'static str> {
 #[must_use]
 pub fn labelled(text: &str) -> String {
     let replace = |word: &str| {
-        let key = word.trim_matches(|c: char| c.is_whitespace() || "().,:;".contains(c));
+        let written = word.trim_matches(|c: char| c.is_whitespace() || "().,:;".contains(c));
+        let key = written.trim_matches('`');
         let described = DESCRIPTIONS.iter().find(|(known, _)| *known == key);
         match (label(key), described) {
-            (Some(name), _) if key.contains(['.', '_']) => word.replace(key, &format!("“{name}”")),
-            (_, Some((_, description))) => word.replace(key, description),
+            (Some(name), _) if key.contains(['.', '_']) => {
+                word.replace(written, &format!("“{name}”"))
+            }
+            (_, Some((_, description))) => word.replace(written, description),
             _ => word.to_owned(),
         }
     };
     text.split_inclusive(char::is_whitespace).map(replace).collect()
 }
 
+/// An error without its closing advice to run a command that the console has a control for.
+///
+/// The cluster stores its replies, so their texts cannot change.
+#[must_use]
+pub fn without_command(error: &str) -> &str {
+    const COMMANDS: [&str; 3] = ["stockraft channel ", "stockraft sku ", "`sku "];
+    let last_line = error.rfind('\n').unwrap_or(0);
+    let command = COMMANDS.iter().filter_map(|command| error.rfind(command)).max();
+    let cause = command.and_then(|at| {
+        let before = error.get(last_line..at)?;
+        let end = before.rfind("; ").max(before.rfind(". ")).or_else(|| before.rfind(": "))?;
+        error.get(..last_line + end)
+    });
+    cause.unwrap_or(error)
+}
+
 #[cfg(test)]
 mod tests {
-    use super::labelled;
+    use super::*;
+
+    #[test]
+    fn an_error_keeps_its_cause_without_its_command() {
+        for (cause, advice) in [
+            ("it is connected already", ". To change its settings: stockraft channel connect eu"),
+            ("MUG: the SKU has no stock", "; `stockraft sku set --stock` changes that"),
+            ("choose the opening count first", ": `stockraft channel connect eu`"),
+            ("the key is missing: run `stockraft cluster import-key FILE`", ""),
+            ("MUG exists; `sku merge` joins them\nCUP is unknown", ""),
+        ] {
+            assert_eq!(without_command(&[cause, advice].concat()), cause);
+        }
+    }
 
     // A host name or a plain word may look like a key.
     #[test]
     fn only_a_whole_key_is_replaced() {
         assert_eq!(
-            labelled("Check api.base_url, and set poll.every.\nBoth sites use api.login.example."),
+            labelled(
+                "Check api.base_url, and set `poll.every`.\nBoth sites use api.login.example."
+            ),
             "Check the shop's address, and set “Poll interval”.\nBoth sites use api.login.example."
         );
     }

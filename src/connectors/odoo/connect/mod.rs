@@ -19,7 +19,7 @@ use crate::settings::{CallLimits, ChannelConfig};
 
 pub(crate) const GUIDE: KindGuide = KindGuide {
     steps: &[
-        "In Settings > Users, add a user for stockraft with the rights Sales / User: All Documents and Inventory / User.",
+        "In Settings > Users, add a user for stockraft with the permissions Sales / User: All Documents and Inventory / User.",
         "For webhooks (Odoo 17 and later), install the module Automation Rules and make that user an administrator. Polls work without.",
         "Log in as that user, open My Preferences > Security, and add an API key.",
     ],
@@ -197,9 +197,9 @@ impl DatabaseChecks<'_> {
             let answer = self.odoo.call(session, "res.users", "has_group", &asked).await?;
             let cure = format!("Install that app, and give the user {right} in Settings > Users");
             match serde_json::from_slice(&answer.success()?) {
-                Ok(true) => self.exam.good(format!("the key's user has the right {right}")),
+                Ok(true) => self.exam.good(format!("the key's user has the permission {right}")),
                 Ok(false) => {
-                    self.exam.fault(format!("the key's user lacks the right {right}"), cure);
+                    self.exam.fault(format!("the key's user lacks the permission {right}"), cure);
                 }
                 Err(_) => return Err(ApiError::Unreadable("it names no right".into())),
             }
