@@ -79,7 +79,7 @@ lint-plugin: ## syntax, style and undefined variables in the WooCommerce plugin
 
 lint-scripts: ## ESLint and TypeScript on the console's scanner, and ESLint on its tests
 	@if command -v npm >/dev/null; then npm install --silent --no-audit --no-fund --prefix tests/lint && \
-	tests/lint/node_modules/.bin/eslint -c tests/lint/eslint.config.js tests/lint/*.js src/console/static/scan.js tests/console/team.test.js tests/console/guide.test.js tests/console/upkeep.test.js && \
+	tests/lint/node_modules/.bin/eslint -c tests/lint/eslint.config.js tests/lint/*.js src/console/static/scan.js tests/console/team.test.js tests/console/guide.test.js tests/console/upkeep.test.js tests/console/places.test.js && \
 	tests/lint/node_modules/.bin/tsc --noEmit --allowJs --checkJs --strict --skipLibCheck --target es2023 src/console/static/scan.js; \
 	else echo "skipped: npm is not installed, so the scripts were not linted"; fi
 

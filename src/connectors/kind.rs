@@ -40,6 +40,8 @@ pub struct KindSpec {
     pub(crate) compares: bool,
     /// True if it puts shipped units back on sale, until the next push.
     pub resells_shipped: bool,
+    /// True if its API lists its locations.
+    pub lists_places: bool,
     /// The way in which its checkout can ask before it sells.
     pub checkout: CheckoutSupport,
     /// How a merchant stops a listing from selling at 0; empty if none does.

@@ -107,6 +107,9 @@ pub struct CheckResult {
     pub what: String,
     /// Set if the channel works only with a limit.
     pub cure: Option<String>,
+    /// The command that applies the fix, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub command: Option<String>,
 }
 
 /// The page on which a seller consents.

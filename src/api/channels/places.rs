@@ -39,13 +39,18 @@ async fn ask(
     name: &str,
     known: &state::channel::Channel,
 ) -> Result<Vec<PlaceListed>, Problem> {
-    let configured = admin.config.channel(name);
-    let source = configured.and_then(config::ChannelConfig::source).ok_or_else(|| {
-        let why = "this node's config names no api for the channel, so that it cannot be asked";
+    // A changed connection reaches this node's config a moment later.
+    let running = admin.config.channel(name);
+    let is_in_file = running.is_some_and(|channel| !channel.is_connected);
+    let stored = admin.vault.channel(name).ok().filter(|_| !is_in_file);
+    let configured = stored.as_ref().or(running);
+    let source = running.or(configured).and_then(config::ChannelConfig::source).ok_or_else(|| {
+        let why =
+            "this server has no API credentials for the channel, so it cannot list its locations";
         Problem::conflict("no_api", why.into())
     })?;
     let places = source.places().await.map_err(|error| {
-        Problem::conflict("channel", format!("{name:?} does not list its places: {error}"))
+        Problem::conflict("channel", format!("{name:?} does not list its locations: {error}"))
     })?;
     // The config has the locations of an ERP.
     let in_config = configured.map(|channel| &channel.meaning.erp.locations);

@@ -72,6 +72,7 @@ static SPEC: KindSpec = KindSpec {
     },
     compares: false,
     resells_shipped: false,
+    lists_places: true,
     checkout: CheckoutSupport::None,
     backorders_advice: "",
     id_prefix: None,

@@ -66,6 +66,7 @@ static SPEC: KindSpec = KindSpec {
     },
     compares: false,
     resells_shipped: false,
+    lists_places: false,
     checkout: CheckoutSupport::None,
     backorders_advice: "",
     id_prefix: None,

@@ -60,6 +60,7 @@ static SPEC: KindSpec = KindSpec {
     },
     compares: false,
     resells_shipped: true,
+    lists_places: true,
     checkout: CheckoutSupport::None,
     backorders_advice: "",
     id_prefix: None,

@@ -13,9 +13,10 @@ use model::attention::{
     AttentionGroup, AttentionItem, AttentionKind, AttentionList, AttentionQuery, HideRequest,
     TestMessage, UnhideRequest,
 };
-use model::channels::PushRequest;
+use model::channels::{PushRequest, PushSwitch};
 use model::conditions::Action;
 use model::feeds::FeedResult;
+use model::manage::ChannelEdit;
 use model::orders::{ClosingOutcome, OrderClosing};
 use model::queue::{Concerned, DELIVERIES_TOPIC, Redrive};
 use model::stock::Locations;
@@ -27,6 +28,7 @@ pub(super) const ROUTES: &[Route] = routes![
     action "attention/feed" => feed,
     action "attention/order" => close_order,
     action "attention/push" => push,
+    action "attention/pushes" => switch_pushes,
     action "attention/retry" => retry,
     action "attention/location" => keep_location,
     action "attention/hide" => hide,
@@ -97,21 +99,17 @@ pub(super) fn shop_link(item: &AttentionItem) -> Option<Button> {
         item.action.known(),
         Some(Action::OpenChannel | Action::Resume | Action::Reopen | Action::GoLive)
     );
-    buttons(item).into_iter().find(|button| !is_on_page && !button.is_action)
+    let mut links = buttons(item);
+    if !links.is_empty() {
+        // That page has the actions.
+        links.push(link("Open the fix", "attention", &[]));
+    }
+    links.into_iter().find(|button| !is_on_page && !button.is_action)
 }
 
 /// Returns true for an action that only the command line has. The page `system/commands` shows its command.
 fn needs_command(item: &AttentionItem) -> bool {
-    matches!(
-        item.action.known(),
-        Some(
-            Action::UseAdapter
-                | Action::StopPushes
-                | Action::SetPlace
-                | Action::ActivateCopy
-                | Action::ConfirmClock
-        )
-    )
+    matches!(item.action.known(), Some(Action::ActivateCopy | Action::ConfirmClock))
 }
 
 #[rustfmt::skip]
@@ -181,7 +179,9 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
         Action::RotateKeys | Action::ShowRotation => vec![link("Open Keys and members", "system/members", &[])],
         Action::OpenSystem => vec![link("Open System", "system", &[])],
         Action::ActivateCopy | Action::ConfirmClock => vec![link("Open System", "system/commands", &[])],
-        Action::UseAdapter | Action::StopPushes | Action::SetPlace => vec![link("Technical details", "system/commands", &[])],
+        Action::UseAdapter => vec![action("Use the adapter", "pushes", &[channel, ("pushes", "true")])],
+        Action::StopPushes => vec![action("Stop sending quantities", "pushes", &[channel, ("pushes", "false")])],
+        Action::SetPlace => vec![link("Map the location", "channels/places", &[channel])],
         Action::None => Vec::new(),
     }
 }
@@ -324,6 +324,26 @@ async fn push(visit: &Visit) -> Outcome {
         "The quantity is sent again. If {channel} refuses it, it comes back here."
     ))
     .into())
+}
+
+/// Switches a channel's pushes. A channel that gets them is also polled.
+async fn switch_pushes(visit: &Visit) -> Outcome {
+    #[derive(Deserialize)]
+    struct Input {
+        channel: String,
+        pushes: bool,
+    }
+    let Input { channel, pushes } = visit.input()?;
+    let path = |last| ["v1", "channels", &channel, last];
+    if pushes {
+        let edit = ChannelEdit { fetches: Some(true), ..ChannelEdit::default() };
+        visit.call(ApiCall::post(&path("settings")).body(&edit)).await?;
+    }
+    visit
+        .call(ApiCall::put(&path("pushes")).body(&PushSwitch { pushes, overwrite: false }))
+        .await?;
+    let when = if pushes { "now" } else { "no longer" };
+    Ok(Done::new(format!("Quantities are {when} sent to {channel}.")).into())
 }
 
 async fn retry(visit: &Visit) -> Outcome {

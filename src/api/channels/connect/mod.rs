@@ -113,12 +113,15 @@ async fn put(
     let mut wanted = Wanted::of(&admin, &name, request).await?;
     wanted.complete()?;
     let examined = connect::examine(&name, wanted.kind, &wanted.settings, wanted.is_secret_given);
-    let exam = tokio::time::timeout(CHECKS_TIMEOUT, examined).await.map_err(|_| {
+    let mut exam = tokio::time::timeout(CHECKS_TIMEOUT, examined).await.map_err(|_| {
         Problem::unprocessable(
             "connection",
-            "the channel answers too slowly for its checks: try again later",
+            "the channel responds too slowly for its checks: try again later",
         )
     })?;
+    if let Some(known) = admin.read().state().data().channels.get(&name) {
+        exam.other_places.retain(|place| !known.places.known.contains_key(&place.id));
+    }
     let mut checks = checks(&name, wanted.kind, &exam, &wanted.settings)?;
     checks.extend(check_policies(&admin, &name));
     let channel = wanted.take(&exam)?;
@@ -172,17 +175,19 @@ fn checks(
     let found = exam.findings.iter().map(|of| CheckResult {
         what: hidden(&of.what),
         cure: (of.verdict == Verdict::Warning).then(|| hidden(&of.cure)),
+        command: None,
     });
     let places = exam.other_places.iter().take(10).map(|place| {
         let id = &place.id;
-        let cure = if let Role::Erp { locations_key } = kind.role {
-            format!("to include it, run `stockraft channel connect {name} --set {locations_key}.{id}=LOCATION`")
+        let command = if let Role::Erp { locations_key } = kind.role {
+            format!("stockraft channel connect {name} --set {locations_key}.{id}=LOCATION")
         } else {
-            format!("to include it, run `stockraft channel place {name} {id} LOCATION`")
+            format!("stockraft channel place {name} {id} LOCATION")
         };
         CheckResult {
-            what: format!("its place {:?} needs a location, if its stock is to count", place.name),
-            cure: Some(cure),
+            what: format!("its location {:?} is not mapped", place.name),
+            cure: Some("To include its stock, map it to one of your locations".into()),
+            command: Some(command),
         }
     });
     Ok(found.chain(places).collect())
@@ -200,6 +205,7 @@ fn check_policies(admin: &AdminApi, name: &str) -> Option<CheckResult> {
             "the policy for {sku:?} has buffers, bounds or weights for other channels, and none for this one"
         ),
         cure: Some(format!("Check whether {name} needs its own")),
+        command: None,
     })
 }
 

@@ -265,6 +265,9 @@ async fn check(args: &ConnectArgs, request: &ConnectRequest) -> Result<(), Comma
             Some(cure) => format!("  warning  {}. {cure}", check.what.trim_end_matches('.')),
             None => format!("  good     {}", check.what),
         }));
+        if let Some(command) = &check.command {
+            say_error(&line(&format!("           {command}")));
+        }
     }
     Ok(())
 }

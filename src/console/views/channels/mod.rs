@@ -1,6 +1,6 @@
 //! The pages of the shops: their state, and the buttons that stop selling or updating. `connect` leads a new shop to its
 //! opening count, `link` links its listings, and `live` lets it be told its quantities. `backorders` lists those that sell at 0.
-//! `test` tries the connection.
+//! `places` maps its locations, and `test` tries the connection.
 
 mod backorders;
 mod checkout;
@@ -9,6 +9,7 @@ mod disconnect;
 mod edits;
 mod link;
 mod live;
+mod places;
 mod test;
 
 use askama::Template;
@@ -34,6 +35,8 @@ pub(super) const ROUTES: &[Route] = routes![
     page "channels/connect" => connect::page,
     page "channels/link" => link::page,
     page "channels/live" => live::page,
+    page "channels/places" => places::page,
+    action "channels/places" => places::map,
     page "channels/test" => test::page,
     action "channels/test" => test::begin,
     page "channels/backorders" => backorders::page,

@@ -1,0 +1,85 @@
+// Promise: a merchant maps further locations of a shop or an ERP, and switches pushes, without the command line.
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { Node, Shop, TOKENS, eventually, inspect, open, sees, stop } from "./world.js";
+
+after(stop);
+
+const press = (page, name) => page.getByRole("button", { name }).click();
+const has = (node, field, expected) => eventually(async () => {
+  const { locations } = await node.api("GET", "/v1/stock/SIM-001");
+  assert.deepEqual(Object.fromEntries(Object.entries(locations).map(([name, level]) => [name, level[field]])), expected);
+});
+
+test("the locations and settings of a shop", async () => {
+  const node = await Node.found(`ledger = { locations = ["main", "counter"] }`);
+  const shop = await Shop.start("shopify", "--items", "1", "--quantity", "9", "--place", "70002", "--place", "70003");
+  await shop.connect(node);
+  await node.api("POST", "/v1/movements", { movements: [{ id: "1", kind: "receipt", sku: "SIM-001", quantity: 5, location: "counter" }] });
+
+  const page = await open(node);
+  await page.goto("channels/connect?channel=shopify");
+  await page.getByRole("link", { name: "Locations" }).click();
+  await sees(page, /default main .* Not mapped/);
+  await inspect(page, "shop-places");
+  // Another letter case must not create a second location.
+  await page.getByLabel("Or a new location").fill(" Counter ");
+  await press(page, "Save");
+  await sees(page, "New orders there take stock from counter.");
+  shop.type("sell SIM-001@70002 2");
+  shop.type("sell SIM-001@70003 1");
+  await has(node, "committed", { main: 1, counter: 2 });
+  await shop.shows({ "SIM-001": 8 });
+
+  await page.goto("attention");
+  await page.getByRole("link", { name: "Map the location" }).click();
+  await press(page, "Save");
+  await sees(page, "New orders there take stock from main.");
+  assert.doesNotMatch(JSON.stringify(await node.api("GET", "/v1/attention")), /place_unknown/);
+
+  await page.goto("channels/connect?channel=shopify&renew=true");
+  await page.getByText("More", { exact: true }).click();
+  await inspect(page, "shop-settings");
+  await page.getByLabel("Poll interval").fill("soon");
+  await press(page, "Check and connect");
+  await sees(page, "“Poll interval”");
+  await page.getByLabel("Poll interval").clear();
+  await press(page, "Check and connect");
+  await sees(page, /passed its checks/);
+  assert.doesNotMatch(await page.locator("body").innerText(), /stockraft channel|is not mapped/);
+  assert.equal((await node.api("GET", "/v1/channels/shopify/connection")).settings["poll.every"], undefined);
+
+  const guest = await open(node, TOKENS.guest);
+  await guest.goto("channels/places?channel=shopify");
+  await sees(guest, "Your role cannot map these locations.");
+});
+
+test("a second warehouse of Odoo goes on sale", async () => {
+  const node = await Node.found();
+  const odoo = await Shop.start("odoo", "--items", "1", "--quantity", "4", "--place", "30");
+  const shop = await Shop.start("woocommerce", "--items", "1", "--quantity", "4");
+  await Promise.all([odoo.connect(node), shop.connect(node)]);
+
+  const page = await open(node);
+  await page.goto("channels/channel?channel=odoo");
+  await page.getByRole("link", { name: "Locations" }).click();
+  await page.getByLabel("Or a new location").fill("North hall");
+  await press(page, "Save");
+  await has(node, "on_hand", { main: 4, "North hall": 4 });
+  await sees(page, "Outlet 30 North hall");
+  await inspect(page, "erp-places");
+  await page.getByLabel("Or a new location").fill("South hall");
+  await press(page, "Save");
+  await sees(page, "is recorded at North hall, and stays on sale there");
+
+  await page.goto("channels/channel?channel=woocommerce");
+  await page.getByLabel("and then from").selectOption("North hall");
+  await press(page, "Save the locations");
+  await shop.shows({ "SIM-001": 8 });
+
+  await node.api("PUT", "/v1/channels/odoo/pushes", { pushes: true, overwrite: true });
+  await node.api("PUT", "/v1/channels/odoo/connection", { settings: { "odoo.deliveries": "true" } });
+  await page.goto("attention");
+  await press(page, "Stop sending quantities");
+  await eventually(async () => assert.equal((await node.api("GET", "/v1/channels/odoo")).pushes, false));
+});
