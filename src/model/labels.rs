@@ -23,7 +23,7 @@ const LABELS: [(&str, &str); 15] = [
 ];
 
 /// Descriptions of the settings that each kind labels in its own way, and the controls that stand for flags.
-const DESCRIPTIONS: [(&str, &str); 22] = [
+const DESCRIPTIONS: [(&str, &str); 18] = [
     ("--challenge", "“Enable a new keyset”"),
     ("--consent", "“Get the key from the shop”"),
     ("--private-redirects", "“Allow private redirects”"),
@@ -37,11 +37,7 @@ const DESCRIPTIONS: [(&str, &str); 22] = [
     ("api.token_url", "the token URL"),
     ("ingest.max_file", "the server's file size limit"),
     ("listen.public_urls", "a server's public address"),
-    ("location_id", "channel location ID"),
-    ("offer_id", "offer ID"),
     ("outgoing.plain_http", "the server's list of plain HTTP hosts"),
-    ("parent_id", "parent ID"),
-    ("product_type", "the product type"),
     ("rate.per_day", "the daily rate limit"),
     ("sells_from", "“It sells from”"),
     ("sqs.access_key_id", "the AWS access key"),

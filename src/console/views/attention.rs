@@ -182,6 +182,9 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
         Action::UseAdapter => vec![action("Use the adapter", "pushes", &[channel, ("pushes", "true")])],
         Action::StopPushes => vec![action("Stop sending quantities", "pushes", &[channel, ("pushes", "false")])],
         Action::SetPlace => vec![link("Map the location", "channels/places", &[channel])],
+        Action::None if item.code.known().is_some_and(|code| !code.spec().operator_hint.is_empty()) => {
+            vec![link("Technical details", "system/health", &[])]
+        }
         Action::None => Vec::new(),
     }
 }

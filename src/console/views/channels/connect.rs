@@ -30,7 +30,7 @@ const COMMON_SETTINGS: [(&str, &str); 3] = [
 ];
 /// The settings under "More" that only some kinds have.
 const KIND_SETTINGS: [(&str, &str); 6] = [
-    ("api.location_id", "where quantities are set, if there are several"),
+    ("api.location_id", "where quantities are set; a former location keeps selling what it shows"),
     ("api.version", "empty for the default"),
     ("sites", "that also send its webhooks, separated by commas"),
     ("orders.hold", "as set in the shop, such as 60m"),
