@@ -5,7 +5,7 @@ import { Node, Shop, TOKENS, eventually, inspect, open, sees, stop } from "./wor
 
 after(stop);
 
-const press = (page, name) => page.getByRole("button", { name }).click();
+const press = (page, name) => page.getByRole("button", { name, exact: true }).click();
 const has = (node, field, expected) => eventually(async () => {
   const { locations } = await node.api("GET", "/v1/stock/SIM-001");
   assert.deepEqual(Object.fromEntries(Object.entries(locations).map(([name, level]) => [name, level[field]])), expected);
@@ -20,7 +20,7 @@ test("the locations and settings of a shop", async () => {
   const page = await open(node);
   await page.goto("channels/connect?channel=shopify");
   await page.getByRole("link", { name: "Locations" }).click();
-  await sees(page, /default main .* Not mapped/);
+  await sees(page, /70003 Not mapped .* default main/);
   await inspect(page, "shop-places");
   // Another letter case must not create a second location.
   await page.getByLabel("Or a new location").fill(" Counter ");
@@ -33,6 +33,9 @@ test("the locations and settings of a shop", async () => {
 
   await page.goto("attention");
   await page.getByRole("link", { name: "Map the location" }).click();
+  await press(page, "Save");
+  await sees(page, "Choose one of your locations");
+  await page.getByLabel("Your location").selectOption("main");
   await press(page, "Save");
   await sees(page, "New orders there take stock from main.");
   assert.doesNotMatch(JSON.stringify(await node.api("GET", "/v1/attention")), /place_unknown/);
@@ -59,23 +62,33 @@ test("a second warehouse of Odoo goes on sale", async () => {
   const odoo = await Shop.start("odoo", "--items", "1", "--quantity", "4", "--place", "30");
   const shop = await Shop.start("woocommerce", "--items", "1", "--quantity", "4");
   await Promise.all([odoo.connect(node), shop.connect(node)]);
+  // This order is stored without units, until its warehouse is mapped.
+  odoo.type("sell SIM-001@30 1");
+  await eventually(async () => assert.equal((await node.api("GET", "/v1/orders?status=all")).items.length, 1));
 
   const page = await open(node);
   await page.goto("channels/channel?channel=odoo");
   await page.getByRole("link", { name: "Locations" }).click();
   await page.getByLabel("Or a new location").fill("North hall");
   await press(page, "Save");
+  await press(page, "Save and import");
   await has(node, "on_hand", { main: 4, "North hall": 4 });
+  await has(node, "committed", { main: 0, "North hall": 1 });
   await sees(page, "Outlet 30 North hall");
   await inspect(page, "erp-places");
-  await page.getByLabel("Or a new location").fill("South hall");
-  await press(page, "Save");
-  await sees(page, "is recorded at North hall, and stays on sale there");
 
   await page.goto("channels/channel?channel=woocommerce");
   await page.getByLabel("and then from").selectOption("North hall");
   await press(page, "Save the locations");
-  await shop.shows({ "SIM-001": 8 });
+  await shop.shows({ "SIM-001": 7 });
+
+  await page.goto("channels/places?channel=odoo");
+  await press(page, "Remove the mapping");
+  await sees(page, "may also stay on sale at North hall");
+  await press(page, "Save and import");
+  await sees(page, "Outlet 30 Not mapped");
+  const { checks } = await node.api("PUT", "/v1/channels/odoo/connection", { settings: { "odoo.locations.30": "North hall" } });
+  assert.equal(checks.at(-1).command, "stockraft channel resync odoo");
 
   await node.api("PUT", "/v1/channels/odoo/pushes", { pushes: true, overwrite: true });
   await node.api("PUT", "/v1/channels/odoo/connection", { settings: { "odoo.deliveries": "true" } });

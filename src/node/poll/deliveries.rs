@@ -122,7 +122,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     async fn work(&self, erp: &dyn Erp, progress: &mut Progress) -> Result<bool, PollPause> {
         let (delivers, database, now) = (self.delivers().await?, self.database(), Instant::now());
         match database.stage {
-            _ if !self.is_mine() => return Ok(false),
+            _ if !self.is_mine() || self.is_outdated() => return Ok(false),
             DatabaseStage::Restored(_) => {
                 // The records may come back, with a newer backup or with the user's permissions.
                 if progress.walk_at <= now {

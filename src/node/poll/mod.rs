@@ -344,6 +344,16 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         home == Some(self.node) || (status.role == Role::Leader && gone())
     }
 
+    /// Returns true if the connection has newer settings, so that this poller is about to be replaced. It must not
+    /// finish a count or a resync, because it may not read all warehouses.
+    fn is_outdated(&self) -> bool {
+        self.channel.is_connected
+            && self.cluster.look(|state| {
+                let connection = state.data().connections.known.get(&self.channel.name);
+                connection.is_some_and(|of| of.version > self.channel.connection_version)
+            })
+    }
+
     /// Fetches orders that wait for it.
     async fn fetch(&self, tried: &mut BTreeMap<String, Tried>) {
         let waiting = self.waiting();
@@ -531,14 +541,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     /// poll began.
     async fn looked(&self, round: &PollRound) -> Result<(), AcceptError> {
         let name = self.channel.name.as_str();
-        let counts = self.cluster.look(|state| {
-            // A poll with replaced settings must not end the opening count of a warehouse that it has not read.
-            let connection = state.data().connections.known.get(name);
-            let is_outdated = self.channel.is_connected
-                && connection.is_some_and(|of| of.version > self.channel.connection_version);
-            state.has_doubts(name) && !is_outdated
-        });
-        if !counts {
+        if !self.cluster.look(|state| state.has_doubts(name)) || self.is_outdated() {
             return Ok(());
         }
         let began = round.agreed;

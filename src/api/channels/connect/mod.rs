@@ -125,6 +125,7 @@ async fn put(
     let mut checks = checks(&name, wanted.kind, &exam, &wanted.settings)?;
     checks.extend(check_policies(&admin, &name));
     let channel = wanted.take(&exam)?;
+    checks.extend(check_warehouses(&admin, &channel));
     let address = channel.api.as_ref().map(|api| api.base_url.as_str()).unwrap_or_default();
     check_file(&admin, &channel, address)?;
     let new = NewConnection {
@@ -206,6 +207,16 @@ fn check_policies(admin: &AdminApi, name: &str) -> Option<CheckResult> {
         ),
         cure: Some(format!("Check whether {name} needs its own")),
         command: None,
+    })
+}
+
+/// Warns if the warehouses of a connected ERP change. Its stored orders have only the units of the former ones.
+fn check_warehouses(admin: &AdminApi, channel: &ChannelConfig) -> Option<CheckResult> {
+    let former = admin.vault.channel(&channel.name).ok()?;
+    (former.meaning.erp.locations != channel.meaning.erp.locations).then(|| CheckResult {
+        what: "its warehouses change, and its open orders were read with the former ones".into(),
+        cure: Some("Resynchronise it, which replaces the stock on hand with its own".into()),
+        command: Some(format!("stockraft channel resync {}", channel.name)),
     })
 }
 

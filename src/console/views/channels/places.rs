@@ -17,6 +17,8 @@ use model::conditions::Code;
 use model::connect::{ConnectRequest, ConnectStage, ConnectionDetails};
 use model::locations::{LocationChoice, LocationEdit};
 
+const NO_LOCATION: &str = "Choose one of your locations, or name a new one.";
+
 #[derive(Template)]
 #[template(path = "channels/places.html")]
 struct PlacesPage<'a> {
@@ -99,68 +101,83 @@ fn rows(shop: &ChannelDetails, mut places: Vec<PlaceListed>) -> Vec<PlaceListed>
 #[derive(Deserialize)]
 struct MappingForm {
     place: String,
-    /// None removes the mapping.
     location: Option<String>,
     /// A location to create, which is used instead of `location`.
     new: Option<String>,
+    /// True to remove the mapping of a warehouse.
+    #[serde(default)]
+    remove: bool,
+}
+
+impl MappingForm {
+    fn new_location(&self) -> Option<&str> {
+        self.new.as_deref().map(str::trim).filter(|name| !name.is_empty())
+    }
+
+    /// The chosen location. Creates it if it is new.
+    async fn chosen(&self, visit: &Visit) -> Result<String, Refusal> {
+        let Some(name) = self.new_location() else {
+            return self.location.clone().ok_or_else(|| Refusal::new(NO_LOCATION));
+        };
+        let mut known = crate::views::stock::locations::all(visit, true).await?.into_iter();
+        if let Some(same) = known.find(|of| of.location.to_lowercase() == name.to_lowercase()) {
+            return Ok(same.location);
+        }
+        let edit = LocationEdit { kind: LocationChoice::Own.into() };
+        visit.call(ApiCall::put(&["v1", "location-kinds", name]).body(&edit)).await?;
+        Ok(name.into())
+    }
 }
 
 pub(super) async fn map(visit: &Visit) -> Outcome {
-    let (shop, MappingForm { place, location, new }) = (named(visit).await?, visit.input()?);
-    let new = new.map(|name| name.trim().to_owned()).filter(|name| !name.is_empty());
-    let known = crate::views::stock::locations::all(visit, true).await?;
-    let existing = |name: &String| {
-        known.iter().map(|of| &of.location).find(|of| of.to_lowercase() == name.to_lowercase())
-    };
-    let typed = new.as_ref().map(|name| existing(name).unwrap_or(name).clone());
-    let location = typed.or(location).filter(|name| !name.is_empty());
+    let (shop, form) = (named(visit).await?, visit.input::<MappingForm>()?);
     let role = ChannelKind::named(&shop.definition.kind).map(|kind| kind.role);
-    let effect = if let Some(Role::Erp { locations_key }) = role {
-        map_warehouse(visit, &shop.name, format!("{locations_key}.{place}"), location).await?
-    } else {
-        let effect = format!(
-            "New orders there take stock from {}.",
-            isolated(&location.clone().unwrap_or_else(|| shop.definition.sources().join(" + ")))
-        );
-        let places = ChannelPlaces { places: [(place, location)].into(), ..Default::default() };
-        visit.call(ApiCall::put(&["v1", "channels", &shop.name, "places"]).body(&places)).await?;
-        effect
-    };
-    if let Some(name) = new.filter(|name| existing(name).is_none()) {
-        let edit = LocationEdit { kind: LocationChoice::Own.into() };
-        visit.call(ApiCall::put(&["v1", "location-kinds", &name]).body(&edit)).await?;
+    if let Some(Role::Erp { locations_key }) = role {
+        let key = format!("{locations_key}.{}", form.place);
+        return map_warehouse(visit, &shop.name, key, &form).await;
     }
-    Ok(Done::new(format!("Saved. {effect}")).into())
+    let location = form.chosen(visit).await?;
+    let done = Done::new(format!("New orders there take stock from {}.", isolated(&location)));
+    let places =
+        ChannelPlaces { places: [(form.place, Some(location))].into(), ..Default::default() };
+    visit.call(ApiCall::put(&["v1", "channels", &shop.name, "places"]).body(&places)).await?;
+    Ok(done.into())
 }
 
-/// Sets the `key` of an ERP's warehouse, and starts its opening count. Returns the effect for the merchant.
-async fn map_warehouse(
-    visit: &Visit,
-    erp: &str,
-    key: String,
-    location: Option<String>,
-) -> Result<String, Refusal> {
+/// Sets the `key` of an ERP's warehouse, and resynchronises. A count alone would miss the warehouse's open orders.
+async fn map_warehouse(visit: &Visit, erp: &str, key: String, form: &MappingForm) -> Outcome {
     let path = |last| ["v1", "channels", erp, last];
     let before: ConnectionDetails = visit.fetch(ApiCall::get(&path("connection"))).await?;
-    let is_counted = before.steps.iter().any(|of| of.step == ConnectStage::Opening && of.done);
-    let former = before.settings.get(&key).filter(|former| Some(*former) != location.as_ref());
-    if let Some(former) = former.filter(|_| is_counted && !visit.has("confirmed")) {
+    if before.steps.iter().any(|of| of.step == ConnectStage::Opening && !of.done) {
+        return Err(Refusal::new(format!(
+            "Choose the opening count first, in the connection of {erp}."
+        )));
+    } else if !form.remove && form.location.is_none() && form.new_location().is_none() {
+        return Err(Refusal::new(NO_LOCATION));
+    } else if !visit.has("confirmed") {
+        let left = before.settings.get(&key).map(|former| {
+            format!(
+                "\nThis warehouse's stock may also stay on sale at {}: count there afterwards.",
+                isolated(former)
+            )
+        });
         let why = format!(
-            "The stock of this warehouse is recorded at {}, and stays on sale there. Count that location \
-             afterwards, or you may oversell.",
-            isolated(former)
+            "The quantities of {erp} will replace yours at all its locations. Make sure that it has all shipments \
+             of your shops.{}",
+            left.unwrap_or_default()
         );
-        return Err(Refusal::new(why).offer("Change it anyway", visit.again("confirmed")));
+        return Err(Refusal::new(why).offer("Save and import", visit.again("confirmed")));
     }
-    let settings = [(key, location.clone().unwrap_or_default())].into();
-    let request = ConnectRequest { kind: None, settings, linking: None };
+    let location = if form.remove { String::new() } else { form.chosen(visit).await? };
+    let request = ConnectRequest { kind: None, settings: [(key, location)].into(), linking: None };
     visit.call(ApiCall::put(&path("connection")).body(&request)).await?;
-    let Some(location) = location else { return Ok("This warehouse is not read.".into()) };
-    if is_counted && let Err(refusal) = visit.call(ApiCall::post(&path("count"))).await {
-        return Ok(format!("Its quantities cannot be imported.\n{}", refusal.text));
-    }
-    Ok(format!(
-        "This warehouse's stock counts at {}, for each shop that sells from there.",
-        isolated(&location)
-    ))
+    visit.call(ApiCall::post(&path("resync"))).await.map_err(|mut refusal| {
+        refusal.text.insert_str(
+            0,
+            "The mapping is saved, but the import has not started. Save it again.\n",
+        );
+        refusal
+    })?;
+    Ok(Done::new(format!("Saved. The orders and stock of {erp} arrive within a few minutes."))
+        .into())
 }
