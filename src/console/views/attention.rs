@@ -112,6 +112,12 @@ fn needs_command(item: &AttentionItem) -> bool {
     matches!(item.action.known(), Some(Action::ActivateCopy | Action::ConfirmClock))
 }
 
+/// The link to the page that shows an item's hint for operators, if it has one.
+fn operator_link(item: &AttentionItem) -> Option<Button> {
+    let hint = item.code.known()?.spec().operator_hint;
+    (!hint.is_empty()).then(|| link("Technical details", "system/health", &[]))
+}
+
 #[rustfmt::skip]
 fn buttons(item: &AttentionItem) -> Vec<Button> {
     let [channel, sku, order, feed, drift, location] =
@@ -182,10 +188,7 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
         Action::UseAdapter => vec![action("Use the adapter", "pushes", &[channel, ("pushes", "true")])],
         Action::StopPushes => vec![action("Stop sending quantities", "pushes", &[channel, ("pushes", "false")])],
         Action::SetPlace => vec![link("Map the location", "channels/places", &[channel])],
-        Action::None if item.code.known().is_some_and(|code| !code.spec().operator_hint.is_empty()) => {
-            vec![link("Technical details", "system/health", &[])]
-        }
-        Action::None => Vec::new(),
+        Action::None => operator_link(item).into_iter().collect(),
     }
 }
 
