@@ -193,7 +193,6 @@ impl Node {
         task::spawn_in(&tasks, stop().run_until_cancelled_owned(enter_cluster(admin.clone())));
         let is_stopping = Arc::clone(&admin.is_stopping);
         let parts = NodeParts::start(admin.into(), clock, public, api, tasks.clone(), stop()).await;
-        let parts = Arc::new(parts);
         let follow = Arc::clone(&parts).follow_connections();
         task::spawn_in(&tasks, stop().run_until_cancelled_owned(follow));
         tasks.close();

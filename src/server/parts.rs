@@ -118,7 +118,7 @@ impl NodeParts {
         api: Listener,
         tasks: TaskTracker,
         stop: CancellationToken,
-    ) -> Self {
+    ) -> Arc<Self> {
         let file = Config::clone(&admin.config);
         // A stored token must work from the first request on.
         let config = Arc::new(file.clone().with_stored(&admin.vault.settings()));
@@ -141,7 +141,7 @@ impl NodeParts {
         let running = Mutex::new(running);
         let parts = Self { admin, clock, tasks, stop, webhooks, api: apis, sessions, running };
         parts.follow(&mut *parts.running.lock().await).await;
-        parts
+        Arc::new(parts)
     }
 
     /// How long the node continues after a signal to stop, while `/readyz` answers 503.
