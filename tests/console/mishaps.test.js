@@ -86,7 +86,7 @@ test("a delivery is not booked over one that came since its preview", async () =
   await page.getByRole("button", { name: "Show the differences" }).click();
   await page.getByLabel("Another partial receipt").click();
   await page.getByRole("button", { name: "Apply" }).waitFor();
-  await node.api("POST", "/v1/imports/receipt?reference=PO-1&delivery=delivery+2", "sku,arrived\nJUG,10\n");
+  await node.api("POST", "/v1/imports/receipt?reference=PO-1&delivery=partial+receipt+2", "sku,arrived\nJUG,10\n");
   await page.getByRole("button", { name: "Apply" }).click();
   await sees(page, "20 units arrived for this order before");
   await page.getByLabel("Another partial receipt").click();
