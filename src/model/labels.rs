@@ -1,4 +1,4 @@
-//! The names that merchants see for the settings of a shop.
+//! The names that merchants see for settings, mapping columns and commands.
 //!
 //! An error names a setting by its key, which the command line and the config file need. The console and mail show the
 //! label of its field instead.
@@ -44,13 +44,66 @@ const DESCRIPTIONS: [(&str, &str); 18] = [
     ("sqs.secret_access_key", "the AWS secret access key"),
 ];
 
+/// Phrases of errors, each with its wording for merchants. `{}` stands for one word, which is left out.
+///
+/// A phrase never includes a plain first word of its error, because the console capitalises that word.
+#[rustfmt::skip]
+const PHRASES: &[(&str, &str)] = &[
+    // Mapping columns. A listings file accepts these headings.
+    ("set product_type in the SKU's listing", "upload a listings file with its “Product type” under Changes"),
+    ("its supply source as location_id", "its supply source as “Location ID” in a listings file"),
+    ("offer_id must be of a published", "the “Offer ID” of its link must be that of a published"),
+    ("map it by its SKU and offer_id, without api", "upload a listings file under Changes, with its eBay SKU as “ID” and its “Offer ID”"),
+    (", or its api must be trading", ", unless it is linked as a Seller Hub listing"),
+    (", a variation with its parent_id", ". In a listings file, a variation also needs its “Parent ID”"),
+    ("parent_id is a number", "“Parent ID” in a listings file must be a number"),
+    // Commands and keys of the config file
+    ("`test = true` allows it", "use a public address, or ask an operator to allow this one"),
+    ("Run `stockraft cluster rotate`, or replace the authority", "Rotate the cluster's keys, or replace the CA"),
+    ("Check peer_tls.ca_key and", "Check the CA's key file and"),
+    ("peer_tls.ca_key in place of cert and key, or rotate with --keep-ca", "the CA's key in place of a certificate, or keep the CA when you rotate"),
+    ("`stockraft cert node --id {}` makes one", "issue one"),
+    ("Name its certificate in outgoing.ca of the node's config, or for a command in --ca or SSL_CERT_FILE", "An operator can add it to the server's trusted CAs"),
+    ("Run `stockraft cluster import-key FILE`, or `stockraft channel connect {}` with the credentials", "Enter the credentials again, or import the cluster key"),
+    ("until `stockraft cluster activate`", "until an operator activates it"),
+    ("until `stockraft channel open {}`", "until you reopen it"),
+    ("`stockraft channel count {}` takes the ERP's quantities", "count it, or accept the ERP's quantity"),
+    // Replies that the cluster stores
+    ("too_old: ", "Too old: "),
+    ("number_reused: ", "Reused order number: "),
+    ("book it by hand", "record it by hand"),
+    ("book them by hand", "record them by hand"),
+    ("The new order is booked", "The new order is recorded"),
+    ("Say what became of them: stockraft order close {} ", "Under Orders, close order "),
+    (" --as shipped|cancelled", " as shipped or cancelled"),
+    (" kit has no stock", " bundle has no stock"),
+    (" kit takes a part", " bundle takes a part"),
+    (" is a kit, and ", " is a bundle, and "),
+    (" is a kit: say ", " is a bundle: say "),
+    (" that kit first", " that bundle first"),
+    (", or remove the kit", ", or remove the bundle"),
+    (" kits already", " bundles already"),
+];
+
+/// The text with `wording` in place of each occurrence of `phrase`.
+fn reworded(text: &str, phrase: &str, wording: &str) -> String {
+    let Some((start, end)) = phrase.split_once("{}") else { return text.replace(phrase, wording) };
+    let mut parts = text.split(start);
+    let mut result = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let found = part.split_once(end).filter(|(word, _)| !word.contains(char::is_whitespace));
+        result.extend(found.map_or([start, part], |(_, rest)| [wording, rest]));
+    }
+    result
+}
+
 /// The label of a setting's field.
 #[must_use]
 pub fn label(key: &str) -> Option<&'static str> {
     LABELS.iter().find(|(known, _)| *known == key).map(|(_, label)| *label)
 }
 
-/// The text with a label in place of each key. A key that is also a plain word stays.
+/// The text in a merchant's words, with a label in place of each key. A key that is also a plain word stays.
 #[must_use]
 pub fn labelled(text: &str) -> String {
     let replace = |word: &str| {
@@ -65,6 +118,9 @@ pub fn labelled(text: &str) -> String {
             _ => word.to_owned(),
         }
     };
+    let text = PHRASES
+        .iter()
+        .fold(text.to_owned(), |text, (phrase, wording)| reworded(&text, phrase, wording));
     text.split_inclusive(char::is_whitespace).map(replace).collect()
 }
 
@@ -98,6 +154,29 @@ mod tests {
             ("MUG exists; `sku merge` joins them\nCUP is unknown", ""),
         ] {
             assert_eq!(without_command(&[cause, advice].concat()), cause);
+        }
+    }
+
+    // An earlier phrase or a key could break up a later phrase.
+    #[test]
+    fn each_phrase_is_reworded_wherever_it_occurs() {
+        for (phrase, wording) in PHRASES {
+            let error = phrase.replace("{}", "eu");
+            assert_eq!(labelled(&format!("{error}\n{error}")), format!("{wording}\n{wording}"));
+        }
+    }
+
+    #[test]
+    fn rewording_keeps_order_numbers_and_names() {
+        assert_eq!(
+            labelled(
+                "Say what became of them: stockraft order close eu 1001 --as shipped|cancelled"
+            ),
+            "Under Orders, close order 1001 as shipped or cancelled"
+        );
+        for text in ["First aid kit", "the column parent_id", "until `stockraft channel open a b`"]
+        {
+            assert_eq!(labelled(text), text);
         }
     }
 

@@ -102,7 +102,7 @@ pub fn read_kits(
     let mut table = Table::open(document, options, &KIT_FIELDS, reading)?;
     let columns = &mut table.columns;
     if !KIT_FIELDS.into_iter().all(|field| columns.has(field)) {
-        let why = "a file of kits needs the columns kit, component and quantity";
+        let why = "a file of bundles needs the columns bundle, component and quantity";
         return Err(columns.lacking(why, "kit=Set,component=Item,quantity=Units"));
     }
     columns.settle(&KIT_FIELDS, reading)?;

@@ -292,7 +292,8 @@ impl Sums {
             (described > 0).then(|| format!("{} with other texts", counted(described, "SKU"))),
             (numbered > 0)
                 .then(|| format!("{} with a new cost or reorder point", counted(numbered, "SKU"))),
-            (composed > 0).then(|| format!("{} with other components", counted(composed, "kit"))),
+            (composed > 0)
+                .then(|| format!("{} with other components", counted(composed, "bundle"))),
         ];
         Preview { summary: summary(&preview, others), ..preview }
     }

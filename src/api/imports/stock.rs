@@ -270,7 +270,7 @@ impl LevelPlan<'_> {
         let location = locations.of_row(row.location.as_deref(), reading)?;
         let Some(location) = location.filter(|_| !is_unknown && !is_kit && !is_stockless) else {
             let what = if is_kit {
-                "of kits"
+                "of bundles"
             } else if is_stockless {
                 "of SKUs without stock"
             } else if is_unknown {

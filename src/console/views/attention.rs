@@ -112,10 +112,13 @@ fn needs_command(item: &AttentionItem) -> bool {
     matches!(item.action.known(), Some(Action::ActivateCopy | Action::ConfirmClock))
 }
 
-/// The link to the page that shows an item's hint for operators, if it has one.
+/// The link to the page that shows an item's commands and setting keys, if it has any.
 fn operator_link(item: &AttentionItem) -> Option<Button> {
     let hint = item.code.known()?.spec().operator_hint;
-    (!hint.is_empty()).then(|| link("Technical details", "system/health", &[]))
+    let mut texts = item.reason.iter().chain([&item.cure]);
+    let is_reworded =
+        item.channel.is_none() && texts.any(|text| model::labels::labelled(text) != *text);
+    (is_reworded || !hint.is_empty()).then(|| link("Technical details", "system/health", &[]))
 }
 
 #[rustfmt::skip]

@@ -165,7 +165,7 @@ impl Findings {
         say(&format!(
             "  \
              {} orders, each counted once. {} of their webhooks came twice, {} never came and were found\n  \
-             {} units sold, none of them twice\n  \
+             {} units sold, none oversold\n  \
              {} offers, each shows what the shelf allows{}\n  \
              every region holds the same stock, to the unit{killed}",
             self.orders,

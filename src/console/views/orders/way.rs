@@ -2,6 +2,7 @@
 
 use crate::filters::{self, address, counted, grouped, isolated};
 use base::clock::parse_rfc3339;
+use model::labels::labelled;
 use model::movements::MovementType;
 use model::orders::{OrderEvent, OrderStatus, OrderWay, ToldChannel, UpdateStatus};
 
@@ -88,7 +89,8 @@ fn booking(event: &OrderEvent) -> Step {
 }
 
 fn told(channel: &ToldChannel, sale: &OrderEvent) -> Step {
-    let (shop, why) = (&channel.channel, isolated(channel.why.as_deref().unwrap_or_default()));
+    let shop = &channel.channel;
+    let why = isolated(&labelled(channel.why.as_deref().unwrap_or_default()));
     if channel.moved_again {
         let (title, detail) = (
             format!("{shop} showed the new quantity"),
