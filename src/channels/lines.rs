@@ -1,5 +1,7 @@
 //! Reads the lines of an order one by one, so that a line which cannot be read does not keep the others on sale.
 
+use std::collections::BTreeSet;
+
 use serde::Deserialize;
 use serde_json::Value;
 use state::command::Fact;
@@ -15,11 +17,24 @@ pub struct OddLines {
     first: Option<(String, String)>,
     odd: usize,
     good: usize,
+    /// The ids of the lines that were read.
+    ids: BTreeSet<String>,
 }
 
 impl OddLines {
     /// Returns a line that was read, or notes its fault. `id` is the line's, as far as it can be read.
+    ///
+    /// A repeated id is a fault, because the ledger would take that line for an edit of the earlier one.
     pub fn take<T>(&mut self, id: &str, line: Result<T, String>) -> Option<T> {
+        let is_repeated = line.is_ok() && !self.ids.insert(id.trim().into());
+        self.take_part(
+            id,
+            if is_repeated { Err("an earlier line has the same id".into()) } else { line },
+        )
+    }
+
+    /// Like [`take`](Self::take), for a channel that reports a line in several parts with one id.
+    pub fn take_part<T>(&mut self, id: &str, line: Result<T, String>) -> Option<T> {
         match line {
             Ok(_) => self.good += 1,
             Err(_) => self.odd += 1,
@@ -72,7 +87,8 @@ impl OddLines {
         let more = if self.odd > 1 { format!(" and {} more", self.odd - 1) } else { String::new() };
         let order = shortened(order);
         let reason = format!(
-            "odd_line: the order {order} is recorded without its line {id}{more}. Correct the line in the shop, or record its units by hand. The error: {why}"
+            "odd_line: the order {order} is recorded without its line {id}{more}. Correct the line in the shop, or \
+             record its units by hand. The error: {why}"
         );
         let reason = reason.chars().take(REASON_LEN_MAX).collect();
         Ok(Some(Fact::Dead { reason, body: Vec::new() }))

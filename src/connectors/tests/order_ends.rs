@@ -419,6 +419,26 @@ fn an_odd_line_does_not_stop_the_others() {
     }
 }
 
+// Read as a changed product, the second line would take the first one's units off the order when it is reported again.
+#[test]
+fn a_line_with_the_id_of_another_is_odd() {
+    let cap = |id: Value| json!({ "id": id, "variant_id": 502, "sku": "CAP", "quantity": 2 });
+    let reports = |minute| {
+        [
+            woo(minute, "processing", &[item("MUG", 1), item("CAP", 2)], &json!({})),
+            store_order(minute, &[mugs(1), cap(json!(1))], &json!({})),
+            webshop(minute, &json!({ "order": 5, "lines": [mugs(1), cap(json!(" 1 "))] })),
+            webshop(minute, &json!({ "order": 5, "lines": [mugs(1), mugs(1)] })),
+        ]
+    };
+    for (first, again) in reports(0).iter().zip(&reports(1)) {
+        let state = played(&[first, again]);
+        assert_eq!(levels(&state), [("MUG", (0, 1))].into(), "{first:?}");
+        let is_repeated = |why: &&str| why.ends_with("an earlier line has the same id");
+        assert!(letters(&state).first().is_some_and(is_repeated), "{first:?}");
+    }
+}
+
 // Each channel reports the sale. It would leave the shelf twice.
 #[test]
 fn a_copy_counts_once_wherever_it_names_its_original() {

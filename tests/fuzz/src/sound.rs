@@ -1,6 +1,7 @@
 //! Checks that hold for every result of a parser.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 
 use channels::catalogue::CataloguePage;
 use channels::poll::{PolledRecord, RecordsPage};
@@ -115,6 +116,8 @@ fn fact(fact: &Fact) {
             name(order);
             assert!(lines.len() <= ORDER_LINES_MAX);
             lines.iter().for_each(line);
+            let ids: BTreeSet<&String> = lines.iter().map(|line| &line.id).collect();
+            assert_eq!(ids.len(), lines.len(), "a line id is repeated in {lines:?}");
         }
         Fact::Removals { order, lines, .. } => {
             name(order);

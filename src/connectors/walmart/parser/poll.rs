@@ -122,7 +122,7 @@ fn understand(order: &Value) -> Result<Understood, String> {
     let mut odd = OddLines::default();
     let lines = order.lines.list.iter();
     let lines: Vec<Line> =
-        lines.filter_map(|line| odd.take(&line.number.text(), line.line())).collect();
+        lines.filter_map(|line| odd.take_part(&line.number.text(), line.line())).collect();
     let id = order.id.id("purchaseOrderId")?;
     let place = ship_node.and_then(|node| node.id.as_ref()).map(|id| id.id("shipNode")).transpose();
     let assigned = place?.and_then(|place| assigned(&id, &place, &lines));

@@ -51,8 +51,9 @@ pub(super) fn order(source: &Source, payload: &Value) -> Result<Understood, Stri
     }
     let mut odd = OddLines::default();
     let lines = order.lines.iter().filter(is_ours);
-    let lines =
-        lines.filter_map(|line| odd.take(&line.line_number.text(), line.line(source))).collect();
+    let lines = lines
+        .filter_map(|line| odd.take_part(&line.line_number.text(), line.line(source)))
+        .collect();
     odd.add_to(&id, images(&id, lines))
 }
 
