@@ -66,7 +66,7 @@ const PHRASES: &[(&str, &str)] = &[
     ("Name its certificate in outgoing.ca of the node's config, or for a command in --ca or SSL_CERT_FILE", "An operator can add it to the server's trusted CAs"),
     ("Run `stockraft cluster import-key FILE`, or `stockraft channel connect {}` with the credentials", "Enter the credentials again, or import the cluster key"),
     ("until `stockraft cluster activate`", "until an operator activates it"),
-    ("until `stockraft channel open {}`", "until you reopen it"),
+    ("`stockraft channel open {}`", "you reopen it"),
     ("`stockraft channel count {}` takes the ERP's quantities", "count it, or accept the ERP's quantity"),
     // Replies that the cluster stores
     ("too_old: ", "Too old: "),
@@ -164,6 +164,25 @@ mod tests {
             let error = phrase.replace("{}", "eu");
             assert_eq!(labelled(&format!("{error}\n{error}")), format!("{wording}\n{wording}"));
         }
+    }
+
+    /// The other Rust source below a path, with continued strings joined.
+    fn source(path: &std::path::Path) -> String {
+        if let Ok(entries) = path.read_dir() {
+            entries.map(|entry| source(&entry.unwrap().path())).collect()
+        } else if path.extension().is_some_and(|of| of == "rs") && !path.ends_with("labels.rs") {
+            std::fs::read_to_string(path).unwrap().split("\\\n").map(str::trim_start).collect()
+        } else {
+            String::new()
+        }
+    }
+
+    // If an error is reworded without its phrase, merchants see its command again.
+    #[test]
+    fn each_phrase_is_part_of_an_error() {
+        let source = source("..".as_ref());
+        let parts = PHRASES.iter().flat_map(|(phrase, _)| phrase.split("{}"));
+        assert_eq!(parts.filter(|part| !source.contains(part)).collect::<Vec<_>>(), [""; 0]);
     }
 
     #[test]

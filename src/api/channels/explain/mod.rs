@@ -277,7 +277,7 @@ impl ExplainPath<'_> {
             Some(_) => {
                 let target = data.target(channel, name);
                 let why = if data.kits.related(sku).len() > 1 {
-                    "its part of that, after kits and components have divided it"
+                    "its part of that, after bundles and components have divided it"
                 } else {
                     "its part of that by the policy's weights"
                 };
@@ -391,7 +391,7 @@ const fn room(limit: RaiseLimit) -> (Option<i64>, &'static str) {
         RaiseLimit::Unknown => (None, "another listing of the same stock was never read"),
         RaiseLimit::To(room) => (Some(room), "available, less what may still be sold elsewhere"),
         RaiseLimit::Left(room) => {
-            (Some(room), "what its components' own listings leave of them to kits")
+            (Some(room), "what its components' own listings leave of them to bundles")
         }
         RaiseLimit::Uncounted => (None, "the ledger never counted it, so it is left alone"),
         RaiseLimit::Disputed => (None, "it differed before pushes began, so it is left alone"),
