@@ -14,7 +14,7 @@ use model::attention::{
     TestMessage, UnhideRequest,
 };
 use model::channels::{PushRequest, PushSwitch};
-use model::conditions::Action;
+use model::conditions::{Action, Severity};
 use model::feeds::FeedResult;
 use model::manage::ChannelEdit;
 use model::orders::{ClosingOutcome, OrderClosing};
@@ -100,11 +100,16 @@ pub(super) fn shop_link(item: &AttentionItem) -> Option<Button> {
         Some(Action::OpenChannel | Action::Resume | Action::Reopen | Action::GoLive)
     );
     let mut links = buttons(item);
-    if !links.is_empty() {
+    if !links.is_empty() && item.severity != Severity::Info {
         // That page has the actions.
         links.push(link("Open the fix", "attention", &[]));
     }
     links.into_iter().find(|button| !is_on_page && !button.is_action)
+}
+
+/// The actions that the page of a shop offers for a condition, because Needs attention does not list it.
+pub(super) fn shop_actions(item: &AttentionItem) -> impl Iterator<Item = Button> {
+    buttons(item).into_iter().filter(|button| button.is_action && item.severity == Severity::Info)
 }
 
 /// Returns true for an action that only the command line has. The page `system/commands` shows its command.
