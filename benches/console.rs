@@ -120,6 +120,8 @@ async fn stock_up(node: &Node, size: u64) -> Fallible<()> {
     import(node, "/v1/imports/skus", "name,barcode,cost", size, texts).await?;
     let order = "/v1/imports/receipt?reference=PO-1";
     import(node, order, "expected", size.min(200), |_| "50".into()).await?;
+    let rules = json!({ "policies": [{ "sku": "*", "mode": "shared", "max": 1_000 }] });
+    node.call("PUT", "/v1/policies", Some(&rules)).await?;
     node.call("PUT", "/v1/topics/labels", Some(&json!({}))).await?;
     Ok(())
 }

@@ -22,6 +22,7 @@
 
 pub mod attention;
 mod audits;
+mod caches;
 mod changes;
 mod channels;
 mod cluster;
@@ -52,6 +53,7 @@ use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::router::OpenApiRouter;
 
+pub use caches::PageCaches;
 pub use channels::connect::test::ChannelTests;
 use config::{Config, Scope};
 use http::problem::Problem;
@@ -67,8 +69,6 @@ use node::replica::history::History;
 use node::replica::{Frozen, Replica, Shared};
 use node::tls::NodeTls;
 use node::webhook::{CONSENTS, FEEDS, FeedUploads};
-pub use orders::directory::OrderDirectory;
-pub use stock::sales::SalesCache;
 
 /// Timeout of a commit that a request waits for.
 const AGREEMENT: Duration = Duration::from_secs(5);
@@ -129,10 +129,8 @@ pub struct AdminParts {
     pub clock_watch: Arc<ClockWatch>,
     /// Limits on requests that run at once.
     pub turns: Turns,
-    /// The means to sort orders.
-    pub order_directory: Arc<OrderDirectory>,
-    /// The sums that are kept between two sales reports.
-    pub sales: Arc<SalesCache>,
+    /// The caches of order lists and reports.
+    pub caches: Arc<PageCaches>,
     /// The results that are kept between two lists of what waits for a person.
     pub attention: attention::AttentionCache,
     /// The newest test of each channel on this node.

@@ -33,7 +33,7 @@ use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::any;
 use futures::future::BoxFuture;
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 
 use config::Config;
 pub use sessions::Sessions;
@@ -53,6 +53,8 @@ struct Console {
     config: Arc<Config>,
     sessions: Sessions,
     spool: Spool,
+    /// Notified for each request for a page.
+    visited: Arc<Notify>,
     /// Room for files in memory.
     files: Semaphore,
     /// The `Content-Security-Policy` of each answer.
@@ -60,7 +62,13 @@ struct Console {
 }
 
 /// Adds the console to the routes of the admin API.
-pub fn beside(api: Router, config: Arc<Config>, sessions: Sessions, spool: Spool) -> Router {
+pub fn beside(
+    api: Router,
+    config: Arc<Config>,
+    sessions: Sessions,
+    spool: Spool,
+    visited: Arc<Notify>,
+) -> Router {
     let policy = |pictures: &str| {
         HeaderValue::try_from(format!(
             "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; form-action 'self'; \
@@ -74,6 +82,7 @@ pub fn beside(api: Router, config: Arc<Config>, sessions: Sessions, spool: Spool
         config,
         sessions,
         spool,
+        visited,
         files: Semaphore::new(FILES_MAX),
         policy,
     });
@@ -89,6 +98,7 @@ async fn answer(State(console): State<Arc<Console>>, request: Request) -> Respon
     } else if let Some(asset) = assets::get(&path) {
         asset
     } else {
+        console.visited.notify_one();
         Box::pin(access::answer(Arc::clone(&console), &path, request)).await
     };
     let headers = response.headers_mut();

@@ -185,8 +185,7 @@ impl Node {
             clock_watch,
             settings_applied: tokio::sync::watch::Sender::new(0),
             turns: api::Turns::default(),
-            order_directory: Arc::default(),
-            sales: Arc::default(),
+            caches: Arc::default(),
             attention: api::attention::AttentionCache::default(),
             is_stopping: Arc::default(),
         };

@@ -411,6 +411,7 @@ fn admin_routes(admin: AdminApi, sessions: &console::Sessions) -> api::Api {
         config,
         sessions.clone(),
         api::imports::spooled,
+        Arc::clone(&admin.caches.visited),
     );
     api::Api::new(admin, router)
 }

@@ -1,7 +1,8 @@
 // Promise: a merchant maps further locations of a shop or an ERP, and switches pushes, without the command line.
 import assert from "node:assert/strict";
+import { appendFileSync } from "node:fs";
 import { after, test } from "node:test";
-import { Node, Shop, TOKENS, eventually, inspect, open, sees, stop } from "./world.js";
+import { Node, Shop, TOKENS, chatWebhook, eventually, inspect, open, sees, stop } from "./world.js";
 
 after(stop);
 
@@ -82,17 +83,43 @@ test("a second warehouse of Odoo goes on sale", async () => {
   await press(page, "Save the locations");
   await shop.shows({ "SIM-001": 7 });
 
+  const attention = async () => JSON.stringify(await node.api("GET", "/v1/attention"));
+  assert.doesNotMatch(await attention(), /warehouse_unmapped/);
   await page.goto("channels/places?channel=odoo");
   await press(page, "Remove the mapping");
   await sees(page, "may also stay on sale at North hall");
   await press(page, "Save and import");
   await sees(page, "Outlet 30 Not mapped");
+  await page.goto("attention");
+  await sees(page, "odoo no longer updates the stock at North hall, and shops still offer");
   const { checks } = await node.api("PUT", "/v1/channels/odoo/connection", { settings: { "odoo.locations.30": "North hall" } });
   assert.equal(checks.at(-1).command, "stockraft channel resync odoo");
+  assert.doesNotMatch(await attention(), /warehouse_unmapped/);
 
   await node.api("PUT", "/v1/channels/odoo/pushes", { pushes: true, overwrite: true });
   await node.api("PUT", "/v1/channels/odoo/connection", { settings: { "odoo.deliveries": "true" } });
   await page.goto("attention");
   await press(page, "Stop sending quantities");
   await eventually(async () => assert.equal((await node.api("GET", "/v1/channels/odoo")).pushes, false));
+});
+
+test("an adapter that is added to the config file is switched on", async () => {
+  const node = await Node.found(`[[channel]]
+    name = "webshop"
+    kind = "generic"
+    secrets = ["whsec_YSBzZWNyZXQgb2YgYSB0ZXN0IDAxMjM0"]`);
+  const calls = async () => {
+    const { fetches, pushes } = await node.api("GET", "/v1/channels/webshop");
+    return [fetches, pushes];
+  };
+  await eventually(async () => assert.deepEqual(await calls(), [false, false]));
+  await node.kill();
+  appendFileSync(node.config, `\napi = { base_url = "${await chatWebhook([])}" }`);
+  await node.restart();
+
+  const page = await open(node);
+  await page.goto("channels/channel?channel=webshop");
+  await press(page, "Use the adapter");
+  await sees(page, "Quantities are now sent to webshop.");
+  assert.deepEqual(await calls(), [true, true]);
 });

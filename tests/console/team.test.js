@@ -11,7 +11,10 @@ const PASSWORD = "correct horse";
 const BARCODE = "4006381333931";
 const mails = [];
 const smtp = mailServer(mails);
-const supplier = createServer((_, answer) => answer.end("sku,on_hand\nSIM-006,500\n"));
+const supplier = createServer((request, answer) => {
+  if (request.url === "/moved") answer.writeHead(302, { location: `http://localhost:${supplier.address().port}/stock.csv` });
+  answer.end("sku,on_hand\nSIM-006,500\n");
+});
 const host = (server) => `127.0.0.1:${server.address().port}`;
 let node, shop;
 
@@ -184,7 +187,8 @@ task("Ben", "take a return", async () => {
 task("Ann", "add a supplier's feed", async () => {
   await follow("Settings");
   await follow("Feeds");
-  await fill({ "Feed name": "acme", "URL of the file": `http://${host(supplier)}/stock.csv` });
+  await fill({ "Feed name": "acme", "URL of the file": `http://${host(supplier)}/moved` });
+  await click(page.getByLabel("Allow private redirects"));
   await press("Add the feed");
   await eventually(async () => assert.equal(await level("SIM-006", "acme"), 500));
   await inspect(page, "feeds");

@@ -1,12 +1,14 @@
-//! Stock that may be wrong: feeds, changes that broke off, and locations without a shop.
+//! Stock that may be wrong: feeds, changes that broke off, and locations without a shop or without their ERP.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use state::Data;
 use state::changes::StockFeed;
+use state::ledger::Level;
 
 use super::findings::Findings;
 use super::items::{named, product};
+use crate::channels::erp::Warehouses;
 use crate::{changes, feeds};
 use base::text::counted;
 use model::conditions::Condition;
@@ -14,12 +16,12 @@ use model::conditions::Condition;
 /// The newest changes among which one that broke off is looked for.
 const CHANGES_MAX: usize = 1_000;
 
-pub(super) fn list(found: &mut Findings, data: &Data) {
+pub(super) fn list(found: &mut Findings, data: &Data, warehouses: &Warehouses) {
     for (name, known) in data.changes.feeds() {
         feed(found, name, known);
     }
     unfinished_changes(found, data);
-    levels(found, data);
+    levels(found, data, warehouses);
     super::doubled::list(found, data);
     let outdated = data.location_kinds.names().filter(|at| data.is_outdated_location(at));
     for location in outdated.collect::<BTreeSet<_>>() {
@@ -67,16 +69,43 @@ fn unfinished_changes(found: &mut Findings, data: &Data) {
 
 /// The available units at one location.
 #[derive(Default)]
-struct UnsoldStock<'a> {
+struct AvailableStock<'a> {
     units: i128,
     skus: u64,
     /// The log index of the newest movement, and its SKU.
     newest: (u64, &'a str),
 }
 
-/// Lists the levels that need a count. Also lists the locations that no shop sells from, except those that a person has
-/// entered besides the first or given a kind, and the read-only ones.
-fn levels(found: &mut Findings, data: &Data) {
+impl<'a> AvailableStock<'a> {
+    fn add(&mut self, sku: &'a str, level: &Level) {
+        self.units += i128::from(level.available());
+        self.skus += 1;
+        self.newest = self.newest.max((level.counted, sku));
+    }
+
+    fn products(&self, data: &Data) -> String {
+        if self.skus == 1 { product(data, self.newest.1) } else { counted(self.skus, "SKU") }
+    }
+}
+
+/// The ERP that has reported a level, if no ERP has a warehouse at its location any more.
+fn former_erp<'a>(
+    data: &Data,
+    warehouses: &'a Warehouses,
+    location: &str,
+    level: &Level,
+) -> Option<&'a str> {
+    let erp = warehouses.keys().find(|erp| level.compared_with(erp).is_some())?;
+    warehouses
+        .values()
+        .flatten()
+        .all(|mapped| data.location_named(mapped) != location)
+        .then_some(erp.as_str())
+}
+
+/// Lists the levels that need a count, and the locations that have lost their ERP. Also lists those that no shop sells
+/// from, except those that a person has entered besides the first or given a kind, and the read-only ones.
+fn levels(found: &mut Findings, data: &Data, warehouses: &Warehouses) {
     let shops = data.channels.values().filter(|channel| !channel.definition.shows_on_hand());
     let sold = shops.flat_map(state::channel::Channel::locations);
     let mut known: BTreeSet<&str> = sold.map(String::as_str).collect();
@@ -84,7 +113,8 @@ fn levels(found: &mut Findings, data: &Data) {
     known.extend(data.locations.iter().skip(1).map(String::as_str));
     let kinds = &data.location_kinds;
     known.extend(kinds.stated.keys().chain(kinds.mirrors.keys()).map(String::as_str));
-    let mut unsold = BTreeMap::<state::Id, UnsoldStock<'_>>::new();
+    let mut unsold = BTreeMap::<state::Id, AvailableStock<'_>>::new();
+    let mut unmapped = BTreeMap::<(&str, state::Id), AvailableStock<'_>>::new();
     for (sku, stock) in data.stock.iter() {
         for (location, level) in stock.levels.iter() {
             if data.needs_count(&level) {
@@ -92,17 +122,31 @@ fn levels(found: &mut Findings, data: &Data) {
                 found
                     .add(condition.keyed(format!("{sku}/{location}")).sku(sku).location(&location));
             }
-            if has_shops && level.available() > 0 && !known.contains(location.as_str()) {
-                let here = unsold.entry(location).or_default();
-                here.units += i128::from(level.available());
-                here.skus += 1;
-                here.newest = here.newest.max((level.counted, sku.as_str()));
+            if !has_shops || level.available() <= 0 {
+                continue;
+            }
+            if !known.contains(location.as_str()) {
+                unsold.entry(location).or_default().add(sku, &level);
+            } else if let Some(erp) = former_erp(data, warehouses, &location, &level) {
+                unmapped.entry((erp, location)).or_default().add(sku, &level);
             }
         }
     }
-    for (location, UnsoldStock { units, skus, newest: (_, sku) }) in unsold {
-        let goods = if skus == 1 { product(data, sku) } else { counted(skus, "SKU") };
-        let condition = Condition::location_unsold(named(&location), units, goods);
-        found.add(condition.keyed(&location).sku(sku).location(&location));
+    for (location, stock) in unsold {
+        let condition =
+            Condition::location_unsold(named(&location), stock.units, stock.products(data));
+        found.add(condition.keyed(&location).sku(stock.newest.1).location(&location));
+    }
+    unmapped.retain(|(_, location), _| data.shops_at(location).next().is_some());
+    for ((erp, location), stock) in unmapped {
+        let condition = Condition::warehouse_unmapped(
+            named(erp),
+            named(&location),
+            stock.units,
+            stock.products(data),
+        );
+        found.add(
+            condition.keyed(format!("{erp}/{location}")).sku(stock.newest.1).location(&location),
+        );
     }
 }

@@ -77,10 +77,11 @@ struct SharedList {
     until: Instant,
 }
 
-/// Reports this node's faults, and audits the ledger and sends messages while it leads, until `stop`.
+/// Reports this node's faults and keeps its caches warm, and audits the ledger and sends messages while it leads, until `stop`.
 pub async fn run(admin: AdminApi, stop: CancellationToken) {
     tokio::join!(
         stop.run_until_cancelled(faults::report(&admin)),
+        stop.run_until_cancelled(Box::pin(crate::caches::keep_warm(&admin))),
         stop.run_until_cancelled(hiding::prune(&admin)),
         stop.run_until_cancelled(audits::ledger::run(&admin)),
         notify::run(&admin, &stop)
@@ -121,7 +122,7 @@ pub(crate) async fn make(
         let ranks = [orders::open_ranks(state), orders::one_sided_ranks(state)];
         (found, short, ranks, recipients, awaits_upgrade)
     };
-    let live = admin.clone();
+    let (live, warehouses) = (admin.clone(), crate::channels::erp::warehouses(admin));
     let mut views = audits::overview::views(&admin.config, admin.read().state());
     views.retain(|view| channel.is_none() || view.channel.as_deref() == channel);
     let verification = Some(audits::overview::overview(&views).verification);
@@ -133,7 +134,7 @@ pub(crate) async fn make(
         cache.open_orders.lock().list(&mut found, data, &open);
         orders::one_sided(&mut found, data, &one_sided);
         drifts::list(&mut found, data);
-        goods::list(&mut found, data);
+        goods::list(&mut found, data, &warehouses);
         audits::conditions::list(&mut found, data, &views);
         Ok((found, covered, letters::sort(data)))
     });

@@ -112,6 +112,9 @@ pub(crate) async fn put_policies(
 
 /// Hints about settings that are allowed but often a mistake.
 fn warnings(data: &Data) -> Vec<String> {
+    if data.policies.is_empty() {
+        return Vec::new();
+    }
     let name = |n: usize| {
         let sku = data.policies.get(n).map_or("", |policy| policy.sku.as_str());
         format!("rule {} ({sku:?})", n + 1)

@@ -1,5 +1,6 @@
 //! `/v1/channels/{channel}/…`: the stock of an ERP beside the ledger's.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use axum::extract::State;
@@ -63,17 +64,21 @@ pub(crate) fn cause(level: &Level, compared: &Comparison) -> String {
     }
 }
 
-/// The settings of a channel that is connected, or in this node's config file.
-fn config(admin: &AdminApi, name: &str) -> Option<ChannelConfig> {
-    admin.vault.channel(name).ok().or_else(|| admin.config.channel(name).cloned())
+/// The newest settings of a channel. A changed connection reaches this node's running config only a moment later.
+pub(super) fn config(admin: &AdminApi, name: &str) -> Option<ChannelConfig> {
+    let running = admin.config.channel(name);
+    let in_file = running.filter(|channel| !channel.is_connected).cloned();
+    in_file.or_else(|| admin.vault.channel(name).ok()).or_else(|| running.cloned())
 }
 
-/// The ledger's locations that the settings of ERPs name.
-pub(crate) fn locations(admin: &AdminApi) -> Vec<String> {
+/// The ledger's locations that warehouses are mapped to, by ERP. An ERP is left out if this node lacks its settings.
+pub(crate) type Warehouses = BTreeMap<String, Vec<String>>;
+
+pub(crate) fn warehouses(admin: &AdminApi) -> Warehouses {
     let mut erps = admin.read().state().data().channels.clone();
     erps.retain(|_, known| known.definition.shows_on_hand());
     let configs = erps.keys().filter_map(|name| config(admin, name));
-    configs.flat_map(|of| of.erp_locations().cloned().collect::<Vec<_>>()).collect()
+    configs.map(|of| (of.name.clone(), of.erp_locations().cloned().collect())).collect()
 }
 
 /// Refuses a channel that is no ERP.

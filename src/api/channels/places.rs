@@ -39,11 +39,8 @@ async fn ask(
     name: &str,
     known: &state::channel::Channel,
 ) -> Result<Vec<PlaceListed>, Problem> {
-    // A changed connection reaches this node's config a moment later.
-    let running = admin.config.channel(name);
-    let is_in_file = running.is_some_and(|channel| !channel.is_connected);
-    let stored = admin.vault.channel(name).ok().filter(|_| !is_in_file);
-    let configured = stored.as_ref().or(running);
+    let newest = super::erp::config(admin, name);
+    let (running, configured) = (admin.config.channel(name), newest.as_ref());
     let source = running.or(configured).and_then(config::ChannelConfig::source).ok_or_else(|| {
         let why =
             "this server has no API credentials for the channel, so it cannot list its locations";

@@ -1,7 +1,7 @@
 //! Sorts and searches all orders without unpacking them for each request.
 //!
 //! The state keeps orders packed, by their hash. The directory keeps 32 bytes of each, in the same buckets, and reads a
-//! bucket again once it was written to. It stays empty until a sorted list is asked for.
+//! bucket again once it was written to. It stays empty until the console is used or a sorted list is asked for.
 
 use std::collections::{BTreeMap, BinaryHeap};
 use std::fmt;
@@ -20,7 +20,7 @@ use node::replica::Frozen;
 
 /// The times, statuses and words of all orders.
 #[derive(Default)]
-pub struct OrderDirectory(Mutex<BTreeMap<u128, DirectoryBucket>>);
+pub(crate) struct OrderDirectory(Mutex<BTreeMap<u128, DirectoryBucket>>);
 
 #[derive(Default)]
 struct DirectoryBucket {
@@ -28,6 +28,15 @@ struct DirectoryBucket {
     version: Option<(u64, u64)>,
     /// One for each order of the bucket, in the same sequence.
     entries: Vec<DirectoryEntry>,
+}
+
+impl DirectoryBucket {
+    fn update(&mut self, version: (u64, u64), orders: &[(OrderPlace, Packed<Order>)]) {
+        if self.version != Some(version) {
+            let entries = orders.iter().map(DirectoryEntry::of).collect();
+            *self = Self { version: Some(version), entries };
+        }
+    }
 }
 
 struct DirectoryEntry {
@@ -95,6 +104,13 @@ pub(crate) struct Candidate<'a> {
 }
 
 impl OrderDirectory {
+    /// Reads the buckets that have changed. A search waits for one bucket at most.
+    pub(crate) fn update(&self, frozen: &Frozen) {
+        for (n, writes, orders) in frozen.data.orders.entries().buckets() {
+            self.0.lock().entry(n).or_default().update((frozen.restores, writes), orders);
+        }
+    }
+
     /// The orders that may match, sorted.
     pub(crate) fn find<'a>(
         &self,
@@ -105,12 +121,8 @@ impl OrderDirectory {
         let mut found = Vec::new();
         let mut buckets = self.0.lock();
         for (n, writes, orders) in frozen.data.orders.entries().buckets() {
-            let (bucket, version) =
-                (buckets.entry(n).or_default(), Some((frozen.restores, writes)));
-            if bucket.version != version {
-                let entries = orders.iter().map(DirectoryEntry::of).collect();
-                *bucket = DirectoryBucket { version, entries };
-            }
+            let bucket = buckets.entry(n).or_default();
+            bucket.update((frozen.restores, writes), orders);
             for (entry, (place, _)) in bucket.entries.iter().zip(orders) {
                 let key = if sought.is_oldest_first { !entry.placed } else { entry.placed };
                 let status = || or_unpaid(entry.status, &frozen.data, place);

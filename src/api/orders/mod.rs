@@ -363,8 +363,9 @@ pub(super) async fn list(
         }
     }
     if let Some(sort) = search.filters.sort.clone() {
-        let directory = Arc::clone(&admin.order_directory);
-        let page = admin.look(move |frozen, _| search.sorted(frozen, &directory, &sort, &paging));
+        let caches = Arc::clone(&admin.caches);
+        let page =
+            admin.look(move |frozen, _| search.sorted(frozen, &caches.orders, &sort, &paging));
         return with_waits(&admin, page.await?).await;
     }
     let after = paging.cursor.as_deref().map(str::parse::<u64>).transpose();

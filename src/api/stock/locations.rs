@@ -76,10 +76,10 @@ pub(crate) async fn check_sum(admin: &AdminApi, sum: &[String]) -> Result<(), Pr
     admin.barrier().await?;
     let sum = sum.to_vec();
     // A warehouse of an ERP may still be empty.
-    let of_erps = crate::channels::erp::locations(admin);
+    let of_erps = crate::channels::erp::warehouses(admin);
     let checked = admin.look(move |frozen, _| {
         let mut known = known(&frozen.data);
-        known.extend(of_erps.iter().map(|at| frozen.data.location_named(at).to_string()));
+        known.extend(of_erps.values().flatten().map(|at| frozen.data.location_named(at).to_string()));
         let Some(unknown) = sum.iter().find(|at| !known.contains(frozen.data.location_named(at))) else { return Ok(()) };
         let some = known.iter().take(NAMED_MAX).map(|at| format!("{at:?}")).collect::<Vec<_>>().join(", ");
         Err(wrong(format!(

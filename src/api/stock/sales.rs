@@ -28,7 +28,7 @@ type UnitsByChannel = BTreeMap<String, i64>;
 
 /// The sales of whole blocks of the log, by their first index. Committed movements never change, so no sum gets stale.
 #[derive(Default)]
-pub struct SalesCache(Mutex<BTreeMap<u64, Vec<(String, i64)>>>);
+pub(crate) struct SalesCache(Mutex<BTreeMap<u64, Vec<(String, i64)>>>);
 
 impl SalesCache {
     /// Adds the sales of some log entries to `sold`. `read` sums uncached entries, or returns `None` to give up.
@@ -68,14 +68,14 @@ fn add_units(sold: &mut UnitsByChannel, channel: String, units: i64) {
 #[utoipa::path(get, path = "/v1/report/sales", operation_id = "report_sales", tag = "stock",
     responses((status = 200, body = SalesReport)))]
 pub(super) async fn get(State(admin): State<AdminApi>) -> Result<Json<SalesReport>, Problem> {
-    let cache = Arc::clone(&admin.sales);
+    let caches = Arc::clone(&admin.caches);
     let read = admin.look(move |frozen, history| {
-        report(frozen, history, &cache).map_err(|error| Problem::internal(error.to_string()))
+        report(frozen, history, &caches.sales).map_err(|error| Problem::internal(error.to_string()))
     });
     read.await.map(Json)
 }
 
-fn report(
+pub(crate) fn report(
     frozen: &Frozen,
     history: &History,
     cache: &SalesCache,

@@ -277,6 +277,10 @@ codes! {
         "{products} may be offered twice: the opening count from {channel} put all its units at {location}, and shops now \
          sell from {managed} too.",
         "If {channel} showed the units at {managed}, count {location}. If it showed only your own shelf, dismiss this.";
+    WarehouseUnmapped = warehouse_unmapped(erp, location, available, products): Mismatch, Warning, OpenSku,
+        "{erp} no longer updates the stock at {location}, and shops still offer {available:unit} of {products} from there.",
+        "Map its warehouse again, count the stock there as 0, or stop selling from it. Dismiss this if you keep its stock \
+         up to date yourself.";
     LocationOutdated = location_outdated(location, shops): FeedFailing, Warning, ListLocations,
         "The quantities at {location} are too old, so they are no longer offered in {shops}.",
         "Check the channel or the feed that reports them. If it is gone for good, stop selling from this location.";

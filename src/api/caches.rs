@@ -1,0 +1,50 @@
+//! Fills the caches that the console's pages need, before a person opens them.
+//!
+//! A cold cache reads all orders or a week of sales. A node whose console nobody uses does none of this work.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use crate::orders::directory::OrderDirectory;
+use crate::stock::sales::{self, SalesCache};
+use crate::{AdminApi, Problem, attention};
+
+/// The shortest pause between two runs.
+const PAUSE_MIN: Duration = Duration::from_secs(30);
+/// A pause is at least this many times as long as the run before it.
+const PAUSE_FACTOR: u32 = 50;
+
+/// The caches of a node's order lists and reports.
+#[derive(Default)]
+pub struct PageCaches {
+    pub(crate) orders: OrderDirectory,
+    pub(crate) sales: SalesCache,
+    /// Notified for each request for a page of the console.
+    pub visited: Arc<Notify>,
+}
+
+/// Updates the caches for as long as pages are requested.
+pub(crate) async fn keep_warm(admin: &AdminApi) {
+    loop {
+        admin.caches.visited.notified().await;
+        let began = Instant::now();
+        if let Err(problem) = warm(admin).await {
+            tracing::debug!(?problem, "the console's caches were not filled");
+        }
+        tokio::time::sleep((began.elapsed() * PAUSE_FACTOR).max(PAUSE_MIN)).await;
+    }
+}
+
+async fn warm(admin: &AdminApi) -> Result<(), Problem> {
+    attention::make(admin, attention::ITEMS_USUAL, None).await?;
+    let caches = Arc::clone(&admin.caches);
+    let filled = admin.look(move |frozen, history| {
+        caches.orders.update(frozen);
+        sales::report(frozen, history, &caches.sales)
+            .map_err(|error| Problem::internal(error.to_string()))
+    });
+    filled.await.map(drop)
+}
