@@ -10,6 +10,8 @@ use state::limits::REASON_LEN_MAX;
 use crate::Understood;
 use crate::json::{self, Scalar, shortened};
 
+const REPEATED: &str = "several lines have this id, and only the first is recorded";
+
 /// The lines of an order that cannot be booked.
 #[derive(Default)]
 pub struct OddLines {
@@ -27,10 +29,7 @@ impl OddLines {
     /// A repeated id is a fault, because the ledger would take that line for an edit of the earlier one.
     pub fn take<T>(&mut self, id: &str, line: Result<T, String>) -> Option<T> {
         let is_repeated = line.is_ok() && !self.ids.insert(id.trim().into());
-        self.take_part(
-            id,
-            if is_repeated { Err("an earlier line has the same id".into()) } else { line },
-        )
+        self.take_part(id, if is_repeated { Err(REPEATED.into()) } else { line })
     }
 
     /// Like [`take`](Self::take), for a channel that reports a line in several parts with one id.

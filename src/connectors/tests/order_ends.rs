@@ -434,8 +434,27 @@ fn a_line_with_the_id_of_another_is_odd() {
     for (first, again) in reports(0).iter().zip(&reports(1)) {
         let state = played(&[first, again]);
         assert_eq!(levels(&state), [("MUG", (0, 1))].into(), "{first:?}");
-        let is_repeated = |why: &&str| why.ends_with("an earlier line has the same id");
+        let is_repeated = |why: &&str| why.ends_with("only the first is recorded");
         assert!(letters(&state).first().is_some_and(is_repeated), "{first:?}");
+    }
+}
+
+// A location is stored by this id, so both lines would leave the last one.
+#[test]
+fn one_shipment_id_has_one_location() {
+    for (second, is_dead) in [("north", false), ("south", true)] {
+        let lines = [(1, "north"), (2, second)]
+            .map(|(line, at)| json!({ "id": "s", "line": line, "quantity": 1, "location": at }));
+        let data = json!({ "order": 5, "lines": lines });
+        let body =
+            json!({ "type": "order.fulfilled", "timestamp": at(0), "data": data }).to_string();
+        let settings = generic::parser::SenderSettings::default();
+        let read = parsed(
+            |headers, body| generic::parser::parse(headers, body, &settings),
+            &[],
+            body.as_bytes(),
+        );
+        assert_eq!(matches!(read.understood, channels::Understood::Dead(_)), is_dead, "{read:?}");
     }
 }
 

@@ -5,6 +5,8 @@ pub mod poll;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
+
 use channels::json::{self, Scalar, shortened};
 use channels::lines::OddLines;
 use channels::originals::{Originals, order_key};
@@ -272,7 +274,12 @@ impl Envelope {
                 let named = |place: &Value| json::shaped::<Scalar>(place).ok()?.id("location").ok();
                 Some((line.id.clone(), named(location).or_else(|| named(&data.location))?))
             });
-        let places = Some(places.collect::<Vec<_>>()).filter(|places| !places.is_empty());
+        let places: Vec<(String, String)> = places.collect();
+        let last: BTreeMap<_, _> = places.iter().map(|(id, place)| (id, place)).collect();
+        if places.iter().any(|(id, place)| last.get(id) != Some(&place)) {
+            return Err("lines with different locations need different ids".into());
+        }
+        let places = Some(places).filter(|places| !places.is_empty());
         let (order, version) = (data.order.id("order")?, self.version(data.version.as_ref())?);
         Ok(places
             .map(Fact::Places)

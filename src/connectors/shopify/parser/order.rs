@@ -115,7 +115,8 @@ impl Order {
             let id = line.item.line.to_string();
             let known = known.get(&line.item.line).copied().unwrap_or_default();
             let wanted = line.wanted(self.refunds.as_ref().map(|_| known));
-            let wanted = if line.item.tracked { odd.take(&id, wanted) } else { wanted.ok() };
+            let wanted =
+                if line.item.tracked || wanted.is_ok() { odd.take(&id, wanted) } else { None };
             let Some(quantity) = wanted else { continue };
             let units = line.remaining(quantity, known, self.marks.is_cancelled());
             remaining.extend(units.map(|units| RemainingUnits { line: id.clone(), units }));
