@@ -69,6 +69,8 @@ const PHRASES: &[(&str, &str)] = &[
     ("`stockraft channel open {}`", "you reopen it"),
     ("`stockraft channel count {}` takes the ERP's quantities", "count it, or accept the ERP's quantity"),
     // Replies that the cluster stores
+    ("odd_line: the order", "The order"),
+    ("too_large: ", "Too large: "),
     ("too_old: ", "Too old: "),
     ("number_reused: ", "Reused order number: "),
     ("book it by hand", "record it by hand"),
@@ -76,7 +78,8 @@ const PHRASES: &[(&str, &str)] = &[
     ("The new order is booked", "The new order is recorded"),
     ("Say what became of them: stockraft order close {} ", "Under Orders, close order "),
     (" --as shipped|cancelled", " as shipped or cancelled"),
-    (" kit has no stock", " bundle has no stock"),
+    (" kit has no stock of its own", " bundle has no stock of its own"),
+    ("kits are nested", "bundles are nested"),
     (" kit takes a part", " bundle takes a part"),
     (" is a kit, and ", " is a bundle, and "),
     (" is a kit: say ", " is a bundle: say "),
@@ -118,9 +121,10 @@ pub fn labelled(text: &str) -> String {
             _ => word.to_owned(),
         }
     };
-    let text = PHRASES
-        .iter()
-        .fold(text.to_owned(), |text, (phrase, wording)| reworded(&text, phrase, wording));
+    let text =
+        PHRASES.iter().fold(reworded(text, " (os error {})", ""), |text, (phrase, wording)| {
+            reworded(&text, phrase, wording)
+        });
     text.split_inclusive(char::is_whitespace).map(replace).collect()
 }
 
@@ -193,6 +197,7 @@ mod tests {
             ),
             "Under Orders, close order 1001 as shipped or cancelled"
         );
+        assert_eq!(labelled("Connection refused (os error 111)."), "Connection refused.");
         for text in ["First aid kit", "the column parent_id", "until `stockraft channel open a b`"]
         {
             assert_eq!(labelled(text), text);
