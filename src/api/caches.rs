@@ -1,6 +1,7 @@
 //! Fills the caches that the console's pages need, before a person opens them.
 //!
-//! A cold cache reads all orders or a week of sales. A node whose console nobody uses does none of this work.
+//! A cold cache reads all orders or a week of sales. The sign-in page already starts the work, and a node whose pages
+//! nobody requests does none.
 
 use std::sync::Arc;
 use std::time::Duration;

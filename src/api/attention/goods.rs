@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use state::Data;
 use state::changes::StockFeed;
 use state::ledger::Level;
+use state::locations::Manager;
 
 use super::findings::Findings;
 use super::items::{named, product};
@@ -137,14 +138,13 @@ fn levels(found: &mut Findings, data: &Data, warehouses: &Warehouses) {
             Condition::location_unsold(named(&location), stock.units, stock.products(data));
         found.add(condition.keyed(&location).sku(stock.newest.1).location(&location));
     }
-    unmapped.retain(|(_, location), _| data.shops_at(location).next().is_some());
+    unmapped.retain(|(_, at), _| {
+        data.shops_at(at).next().is_some() && !matches!(data.manager_of(at), Some(Manager::Feed(_)))
+    });
     for ((erp, location), stock) in unmapped {
-        let condition = Condition::warehouse_unmapped(
-            named(erp),
-            named(&location),
-            stock.units,
-            stock.products(data),
-        );
+        // As parameters, these figures would end a dismissal with each sale.
+        let goods = format!("{} available of {}", stock.units, stock.products(data));
+        let condition = Condition::warehouse_unmapped(named(erp), named(&location)).reason(goods);
         found.add(
             condition.keyed(format!("{erp}/{location}")).sku(stock.newest.1).location(&location),
         );

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::extract::State;
 use state::Command;
+use state::channel::Definition;
 use state::limits::{NAME_LEN_MAX, PLACES_MAX};
 
 use crate::http::extract::{Json, Path, Query};
@@ -13,6 +14,27 @@ use crate::{AdminApi, Problem};
 use connectors::kind::IdOf;
 use connectors::places::ListedPlace;
 use model::channels::{ChannelPlaces, PlaceListed, PlacesQuery};
+
+/// The settings of a definition that name its former default places, the latest first.
+const FORMER_KEYS: [&str; 3] = ["former_location_1", "former_location_2", "former_location_3"];
+
+/// The places at which a shop got quantities before its default place was changed.
+pub(crate) fn former(definition: &Definition) -> impl Iterator<Item = &str> {
+    FORMER_KEYS.iter().filter_map(|key| definition.settings.get(*key).map(String::as_str))
+}
+
+/// Records the [`former`] places in a definition that replaces `old`.
+pub(super) fn keep_former(old: &Definition, new: &mut Definition) {
+    let place_of = |of: &Definition| {
+        of.settings.get("location_id").map(|place| prefixed_id(&of.kind, IdOf::Place, place))
+    };
+    let own = place_of(new);
+    let left = place_of(old).filter(|_| old.is_told() && !old.shows_on_hand());
+    let places = left.as_deref().into_iter().chain(former(old));
+    let places = places.filter(|place| Some(*place) != own.as_deref());
+    new.settings
+        .extend(FORMER_KEYS.into_iter().zip(places).map(|(key, place)| (key.into(), place.into())));
+}
 
 /// The locations of a channel's places. On request, also the places that the channel lists.
 #[utoipa::path(get, path = "/v1/channels/{channel}/places", operation_id = "get_places",

@@ -277,8 +277,8 @@ codes! {
         "{products} may be offered twice: the opening count from {channel} put all its units at {location}, and shops now \
          sell from {managed} too.",
         "If {channel} showed the units at {managed}, count {location}. If it showed only your own shelf, dismiss this.";
-    WarehouseUnmapped = warehouse_unmapped(erp, location, available, products): Mismatch, Warning, OpenSku,
-        "{erp} no longer updates the stock at {location}, and shops still offer {available:unit} of {products} from there.",
+    WarehouseUnmapped = warehouse_unmapped(erp, location): Mismatch, Warning, OpenSku,
+        "{erp} no longer updates the stock at {location}, and shops still offer it.",
         "Map its warehouse again, count the stock there as 0, or stop selling from it. Dismiss this if you keep its stock \
          up to date yourself.";
     LocationOutdated = location_outdated(location, shops): FeedFailing, Warning, ListLocations,
@@ -434,6 +434,9 @@ codes! {
     PlaceUnknown = place_unknown(channel, place): ShopWarning, Warning, SetPlace,
         "{channel} has orders at its location {place}, which is closed or has no location here.",
         "Map this channel location to one of yours. Until then, its orders are recorded at the shop's default location.";
+    PlaceAbandoned = place_abandoned(channel, place): ShopWarning, Warning, OpenChannel,
+        "{channel} no longer gets quantities at its former location {place}, which may keep selling the last ones.",
+        "In the shop, set the quantities at that location to 0, or stop selling from it. Then dismiss this.";
     LocationLeft = location_left(channel, location, orders): ShopWarning, Info, None,
         "{channel} no longer sells from \"{location}\", which still has to ship {orders:open order} of it.", "";
     SecondWriter = second_writer(channel, last_write): SecondWriter, Warning, OpenChannel,

@@ -255,6 +255,9 @@ impl Wanted {
     /// The definition of the channel. `channel pushes` may have switched the pushes of a known one.
     pub(super) fn definition(&self, channel: &ChannelConfig, dedup_window_ms: u64) -> Definition {
         let mut new = channel.definition(dedup_window_ms);
+        if let Some(former) = &self.former {
+            crate::channels::places::keep_former(former, &mut new);
+        }
         if let Some(former) = self.former.as_ref().filter(|_| !self.is_sum_given) {
             new.sells_from.clone_from(&former.sells_from);
         }
