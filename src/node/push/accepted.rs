@@ -102,9 +102,11 @@ impl AcceptedPush {
         self.is_awaited && (self.row.quantity - self.row.from).abs() <= moved
     }
 
-    /// Returns true if the channel shows neither the old nor the accepted quantity, and no sale explains that.
+    /// Returns true if the channel shows neither the old nor the accepted quantity, and no sale explains that. Restocked
+    /// units may also have turned the accepted quantity into the old one, which no later reading would change.
     fn is_overtaken_by(&self, shown: i64) -> bool {
-        shown != self.without && self.since.elapsed() > HEARD_WITHIN
+        let is_restocked = (1..=self.restocked).contains(&(self.row.from - self.row.quantity));
+        (shown != self.without || is_restocked) && self.since.elapsed() > HEARD_WITHIN
     }
 
     /// The pause until the next reading.

@@ -197,3 +197,28 @@ async fn what_is_accepted_is_not_looked_for_once_the_channel_shows_something_els
         assert_eq!((shop.sent().len() - before, shop.shows(0)), (2, target), "{change}");
     }
 }
+
+// The channel applies a lowering by 2, and puts 2 cancelled units back before it is read. No reading will ever show the
+// push, and the listing would keep its quantity for a quarter of an hour.
+#[tokio::test(start_paused = true)]
+async fn a_lowering_that_a_cancellation_hides_does_not_block_the_listing() {
+    let node = world(Definition { compares: false, ..definition() }, 1, 1);
+    node.apply(Command::UseVersion(state::machine::versions::KNOWN));
+    let shop = Shop::with(10, 0);
+    start(&node, 1, &shop);
+    node.moved(MovementKind::Receipt, 0..1, 11);
+    at_rest(&node).await;
+    shop.0.shown.lock().insert(sku(0), 9);
+    node.ordered(1, 2);
+    sleep(Duration::from_secs(60)).await;
+    shop.0.forgets.store(true, Ordering::Relaxed);
+    node.moved(MovementKind::Adjustment, 0..1, -2);
+    // The cancellation comes before the node concludes that readings lag.
+    sleep(Duration::from_millis(700)).await;
+    assert!(sent_at(&shop, 0, 7).is_some(), "{:?}", shop.sent());
+    shop.0.forgets.store(false, Ordering::Relaxed);
+    node.ordered(2, 0);
+    node.moved(MovementKind::Receipt, 0..1, 5);
+    sleep(Duration::from_secs(120)).await;
+    assert_eq!(shop.shows(0), 14);
+}

@@ -10,8 +10,12 @@ use cluster::{NodeStatus, ProposeError, Role, codec};
 use parking_lot::{Mutex, MutexGuard};
 use state::allocation::Policy;
 use state::channel::Definition;
-use state::command::{ApiRequest as Request, ListingSpec, MovementRequest, Movements};
+use state::command::origin::{Lane, Origin};
+use state::command::{
+    ApiRequest as Request, Delivery, Fact, ListingSpec, MovementRequest, Movements, Segment,
+};
 use state::ledger::MovementKind;
+use state::order::LineImage;
 use state::{Command, Reply, Stamp, State};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -80,6 +84,34 @@ impl Node {
             let asked = Request::Movements(Movements { atomic: false, movements: some.to_vec() });
             self.apply(Command::Request { idempotency: None, asked, token: None });
         }
+    }
+
+    /// Reports a version of the shop's only order, which wants these units of the first SKU.
+    pub(super) fn ordered(&self, version: u8, quantity: i64) {
+        let line =
+            LineImage { id: "1".into(), sku: Some(sku(0)), quantity, ..LineImage::default() };
+        let image = Fact::Image {
+            order: "1".into(),
+            version: BEGAN + u64::from(version),
+            whole: true,
+            lines: vec![line],
+            traits: None,
+        };
+        let delivery = Delivery {
+            key: [version; 16],
+            body: [version; 16],
+            channel: CHANNEL.into(),
+            received_ms: BEGAN,
+            facts: vec![image],
+            ..Delivery::default()
+        };
+        self.apply(Command::Segment(Segment {
+            origin: Origin { node: 1, incarnation: 1 },
+            lane: Lane::Urgent,
+            sequence: version.into(),
+            durable_ms: BEGAN,
+            deliveries: vec![delivery],
+        }));
     }
 
     pub(super) fn listing(&self, n: usize) -> state::listing::Listing {
