@@ -20,7 +20,8 @@ use connectors::{QuantityRow, RowOutcome};
 /// How often rows are sent again within one push.
 const FOLLOWS_MAX: usize = 2;
 /// An older push is not adapted into a raise, because its quantity is out of date. The next intent has the current one.
-const RAISE_AGE_MAX: Duration = Duration::from_secs(10);
+/// With the call itself, this must stay within the time in which sales at other channels are shown.
+const RAISE_AGE_MAX: Duration = Duration::from_millis(state::limits::WINDOW_SALE_MS * 3 / 5);
 
 impl<A: ClusterView> Pusher<A> {
     /// Like [`set`](Self::set). If a channel that compares finds rows stale, they are read, adapted and sent again at once.
