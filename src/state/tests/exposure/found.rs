@@ -151,3 +151,16 @@ fn a_raise_leaves_room_for_a_sale_whose_order_is_late() {
     ];
     assert_eq!(shown_after(World::new(3, [1; 3], [1; 3], [false; 3]), ops), [0, 1, 1]);
 }
+
+#[test]
+fn a_late_feed_that_was_read_is_not_repeated_over_its_sales() {
+    let ops = vec![
+        Op::Feed { at: 0 },
+        Op::Claim { at: 0 },
+        Op::Wait(MINUTE_MS),
+        Op::Land { at: 0 },
+        Op::Sell { at: 0, quantity: 2 },
+        Op::Push { at: 0, fate: Fate::Answered },
+    ];
+    assert_eq!(shown_after(World::new(4, [0, 0, 2], [1; 3], [false; 3]), ops), [0, 0, 2]);
+}
