@@ -159,6 +159,7 @@ fn a_late_feed_that_was_read_is_not_repeated_over_its_sales() {
         Op::Claim { at: 0 },
         Op::Wait(MINUTE_MS),
         Op::Land { at: 0 },
+        Op::Read { at: 0 },
         Op::Sell { at: 0, quantity: 2 },
         Op::Push { at: 0, fate: Fate::Answered },
     ];

@@ -10,8 +10,7 @@
 //!
 //! **No raise causes an oversell.** A channel's *reach* is what it shows, plus what it has sold and the state has not
 //! heard of, in units of the SKU. The first promise holds under these conditions:
-//! - Orders arrive and lost pushes land within `SETTING_KEEP_MS`. A former owner's feed may land later, and is then read
-//!   before its units are sold: afterwards, the channel would show the same as without it.
+//! - Orders arrive and lost pushes land within `SETTING_KEEP_MS`.
 //! - A channel lists its orders at once, and none arrives between a request and its answer. Listings that must be read
 //!   are read at once.
 //! - Nothing is cancelled, because a unit that is put back hides a sale that nobody has heard of.
@@ -166,12 +165,8 @@ impl World {
                 }
             }
             Op::Land { at } => {
-                if let Some(push) = self.markets[at].late.pop()
-                    && self.take(at, push)?
-                    && self.strict
-                    && self.node.now > push.sent + LANDS_MS
-                {
-                    self.read(at);
+                if let Some(push) = self.markets[at].late.pop() {
+                    self.take(at, push)?;
                 }
             }
             Op::Claim { at } => self.claim(at),
