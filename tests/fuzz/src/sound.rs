@@ -110,14 +110,18 @@ fn on_hand(row: &OnHand) {
     }
 }
 
+fn order_lines(lines: &[LineImage]) {
+    assert!(lines.len() <= ORDER_LINES_MAX);
+    lines.iter().for_each(line);
+    let ids: BTreeSet<&String> = lines.iter().map(|line| &line.id).collect();
+    assert_eq!(ids.len(), lines.len(), "a line id is repeated in {lines:?}");
+}
+
 fn fact(fact: &Fact) {
     match fact {
         Fact::Image { order, lines, .. } | Fact::Erp(ErpFact::Copy { order, lines, .. }) => {
             name(order);
-            assert!(lines.len() <= ORDER_LINES_MAX);
-            lines.iter().for_each(line);
-            let ids: BTreeSet<&String> = lines.iter().map(|line| &line.id).collect();
-            assert_eq!(ids.len(), lines.len(), "a line id is repeated in {lines:?}");
+            order_lines(lines);
         }
         Fact::Removals { order, lines, .. } => {
             name(order);
