@@ -222,3 +222,26 @@ async fn a_lowering_that_a_cancellation_hides_does_not_block_the_listing() {
     sleep(Duration::from_secs(120)).await;
     assert_eq!(shop.shows(0), 14);
 }
+
+// A raise that waited for seconds would be adapted and sent, although its units were sold elsewhere meanwhile.
+#[tokio::test(start_paused = true)]
+async fn only_a_recent_raise_is_adapted_to_a_sale() {
+    for (seconds, is_adapted) in [(1, true), (4, false)] {
+        let node = world(definition(), 1, 1);
+        let shop = Shop::with(10, 0);
+        start(&node, 1, &shop);
+        node.moved(MovementKind::Receipt, 0..1, 5);
+        at_rest(&node).await;
+        sleep(Duration::from_secs(10)).await;
+        shop.0.compares.store(true, Ordering::Relaxed);
+        shop.0.before.store(1, Ordering::Relaxed);
+        shop.0.pauses.lock().insert(1, Duration::from_secs(seconds));
+        shop.0.shown.lock().insert(sku(0), 3);
+        node.moved(MovementKind::Receipt, 0..1, 5);
+        sleep(Duration::from_millis(900)).await;
+        node.moved(MovementKind::Sale, 0..1, 4);
+        sleep(Duration::from_secs(30)).await;
+        assert_eq!(sent_at(&shop, 0, 8).is_some(), is_adapted, "{:?}", shop.sent());
+        assert_eq!(shop.shows(0), 4);
+    }
+}
