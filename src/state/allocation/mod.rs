@@ -296,9 +296,7 @@ impl Data {
                     None => (least, RaiseLimit::Unknown),
                     Some(room) => {
                         let room = room.saturating_sub(listing.missing() + listing.doubtful());
-                        // A lost push may still set more than is left. Then the listing is not raised at all.
-                        let may_land = listing.unanswered.map_or(0, |push| push.most);
-                        let most = if may_land > room { least } else { room };
+                        let most = if self.awaits_lost_push(listing, room) { least } else { room };
                         (most.clamp(least, wanted), RaiseLimit::To(room))
                     }
                 };
@@ -311,6 +309,16 @@ impl Data {
             allocation.desired = test.target(&known.definition, &allocation);
         }
         Some(allocation)
+    }
+
+    /// Returns true if a split listing must not be raised at all, because a lost push may still set more than its `room`.
+    /// The same holds if a lost feed could raise it: that may have happened, and the units may be sold.
+    #[must_use]
+    pub fn awaits_lost_push(&self, listing: &Listing, room: i64) -> bool {
+        listing.unanswered.is_some_and(|push| {
+            let is_feed = push.has_feed() && self.versions.in_use() >= Feature::LateEvents.since();
+            push.most > room || is_feed && Some(push.most) > listing.least()
+        })
     }
 
     /// Returns true if a listing shows less than nothing, and the ledger agrees that units are owed. To set it to 0

@@ -11,7 +11,8 @@
 //! 3. **A confirmed push counts as a reading.** After it, only units that arrived since the push was decided are open.
 //! 4. **An unanswered push counts as both quantities**, the old and the new one. The listing is read at once, and again
 //!    when the channel can no longer apply the push. Until then, units that the push may have taken off sale are
-//!    [in doubt](Listing::doubtful): they may have been sold instead, so no other listing is raised by them.
+//!    [in doubt](Listing::doubtful): they may have been sold instead, so no other listing is raised by them. A lost feed
+//!    may be applied and sell out between two readings, so a split listing that it could raise gets no other raise.
 //! 5. **Unexplained units end.** Once the channel has listed all orders from before the reading, the units that no
 //!    order explains are a [drift](crate::sync::drift), unless they are within the listing's [leeway](ListingLeeway).
 //! 6. **A restock must not hide a sale.** If a reading lacks restocked units, they are missing until the next poll.
@@ -207,6 +208,21 @@ pub struct Unanswered {
     pub is_read: bool,
     /// True if the newest request was made after `until`, so that its answer shows what became of the push.
     pub is_asked_for: bool,
+    /// Until when other feeds than the awaited one may be applied, or orders for their units may arrive; 0 without such feeds.
+    #[serde(with = "formats::since_4")]
+    pub feeds_until: Millis,
+}
+
+impl Unanswered {
+    /// Notes the end of the awaited feed. Some channels show a new quantity only after a while.
+    fn end_feed(&mut self, now: Millis) {
+        (self.until, self.feed) = (self.feeds_until.max(now + limits::SETTING_KEEP_MS), 0);
+    }
+
+    /// Returns true if a feed is among the pushes.
+    pub(crate) const fn has_feed(&self) -> bool {
+        self.feed != 0 || self.feeds_until != 0
+    }
 }
 
 /// Quantities of pushes whose outcome never became known.
@@ -339,6 +355,7 @@ impl Listing {
             feed: if lost.fed { lost.revision } else { before.feed },
             is_read: false,
             is_asked_for: false,
+            feeds_until: before.feeds_until,
         });
     }
 
@@ -349,12 +366,18 @@ impl Listing {
             return false;
         }
         if let Some(push) = &mut self.unanswered {
-            // Some channels show a new quantity only after a while.
-            (push.until, push.feed) = (stamp.now + limits::SETTING_KEEP_MS, 0);
+            push.end_feed(stamp.now);
         }
         self.request(stamp);
         self.must_read = true;
         true
+    }
+
+    /// Keeps a lost feed in mind for the rest of its time, when it is no longer the awaited one.
+    pub(crate) fn remember_feed(&mut self) {
+        if let Some(push) = &mut self.unanswered {
+            push.feeds_until = push.until;
+        }
     }
 
     /// Records that the channel applied the push and shows its quantity.

@@ -223,13 +223,13 @@ impl Listing {
         self.in_flight.is_none_or(|push| push.revision == intent)
     }
 
-    /// Handles a reading that follows the end of a feed. Some channels show a new quantity only after a while. Revision
-    /// 0 means that the end is unknown, and the feed may still be applied.
+    /// Handles a reading that follows the end of a feed. Revision 0 means that the end is unknown, and the feed may still
+    /// be applied.
     pub(crate) fn feed_was_read(&mut self, revision: u64, now: Millis) {
         if let Some(push) = self.unanswered.as_mut().filter(|push| push.feed == revision)
             && revision != 0
         {
-            (push.until, push.feed) = (now + limits::SETTING_KEEP_MS, 0);
+            push.end_feed(now);
         }
     }
 

@@ -4,7 +4,6 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::cell::Cell;
 
-use crate::Reply;
 use crate::channel::Channel;
 use crate::command::origin::Lane;
 use crate::command::reply::{Confirmed, Intended, PushStep};
@@ -17,6 +16,7 @@ use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::sync::edits::EditMode;
 use crate::sync::owners::shortened;
+use crate::{Millis, Reply};
 
 impl State {
     /// Decides the next pushes, with the quantities at this position of the log.
@@ -94,7 +94,7 @@ impl State {
                 Some(shown) => {
                     let revision = stamp.index;
                     let push = InFlight { quantity, from: shown, revision, stale, fed };
-                    self.change_listing(&place, |listing| listing.intend(push, stamp.now));
+                    self.begin_push(&place, &listing, push, stamp.now);
                     let is_relative = self.data.is_relative(&place, &listing, push);
                     let overwrites = !sets_atomically && !is_relative;
                     self.trace(&place, Trace::Pushed { from: shown, quantity, overwrites });
@@ -106,6 +106,20 @@ impl State {
             intended.push(Intended { sku: name, step });
         }
         Reply::Intended(intended)
+    }
+
+    fn begin_push(&mut self, place: &Place, before: &Listing, push: InFlight, now: Millis) {
+        if push.fed && before.unanswered.is_some_and(|lost| lost.has_feed()) {
+            // The end of this feed will say nothing about the lost one.
+            self.remember_feed(place);
+        }
+        self.change_listing(place, |listing| listing.intend(push, now));
+    }
+
+    fn remember_feed(&mut self, place: &Place) {
+        if self.uses(Feature::LateEvents) {
+            self.change_listing(place, Listing::remember_feed);
+        }
     }
 
     /// Returns true if a listing must be read before a feed may set it.
@@ -154,6 +168,7 @@ impl State {
         let (stamp, place) = (work.stamp, place_of(channel, &name));
         let ended = |listing: &mut Listing| listing.feed_ended(revision, stamp);
         if self.change_listing(&place, ended) == Some(true) {
+            self.remember_feed(&place);
             work.touch(&place.1, Some(Stale::new(Class::Sale, stamp.now)));
             return;
         }

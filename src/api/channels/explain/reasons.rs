@@ -184,6 +184,10 @@ impl ExplainPath<'_> {
                     sold.join(", ")
                 )
             }
+            RaiseLimit::To(room) if data.awaits_lost_push(listing, room) => {
+                let until = rfc3339(listing.unanswered.map_or(data.now, |push| push.until));
+                format!("a push or feed had no response, and may still be applied until {until}")
+            }
             RaiseLimit::Restored => awaited(data).unwrap_or_default(),
             _ => DUE.into(),
         }

@@ -165,3 +165,69 @@ fn a_late_feed_that_was_read_is_not_repeated_over_its_sales() {
     ];
     assert_eq!(shown_after(World::new(4, [0, 0, 2], [1; 3], [false; 3]), ops), [0, 0, 2]);
 }
+
+#[test]
+fn a_late_feed_that_sold_out_unread_is_not_repeated() {
+    let ops = vec![
+        Op::Feed { at: 0 },
+        Op::Claim { at: 0 },
+        Op::Wait(MINUTE_MS),
+        Op::Land { at: 0 },
+        Op::Sell { at: 0, quantity: 2 },
+        Op::Push { at: 0, fate: Fate::Answered },
+    ];
+    assert_eq!(shown_after(World::new(4, [0, 0, 2], [1; 3], [false; 3]), ops), [0, 0, 2]);
+}
+
+#[test]
+fn a_lost_feed_that_never_lands_is_repeated_after_its_time() {
+    let push = Op::Push { at: 0, fate: Fate::Answered };
+    for (minutes, shown) in [(29, 0), (31, 2)] {
+        let ops =
+            vec![Op::Feed { at: 0 }, Op::Claim { at: 0 }, Op::Wait(minutes * MINUTE_MS), push];
+        assert_eq!(shown_after(World::new(4, [0, 0, 2], [1; 3], [false; 3]), ops)[0], shown);
+    }
+}
+
+#[test]
+fn an_overtaken_feed_that_sold_out_is_not_repeated_at_its_end() {
+    let push = Op::Push { at: 0, fate: Fate::Answered };
+    let ops = vec![
+        Op::Feed { at: 0 },
+        Op::Lower(5),
+        Op::Sell { at: 1, quantity: 1 },
+        Op::Hear { at: 1, which: 0 },
+        push,
+        Op::Receive(6),
+        Op::Wait(MINUTE_MS),
+        Op::FeedLands { at: 0 },
+        Op::Sell { at: 0, quantity: 2 },
+        Op::FeedEnds { at: 0 },
+        push,
+    ];
+    assert_eq!(shown_after(World::new(6, [0, 2, 2], [1; 3], [false; 3]), ops)[0], 0);
+}
+
+#[test]
+fn the_end_of_a_second_feed_says_nothing_about_the_first() {
+    let push = Op::Push { at: 0, fate: Fate::Answered };
+    let ops = vec![
+        Op::Feed { at: 0 },
+        Op::Claim { at: 0 },
+        Op::Wait(MINUTE_MS),
+        Op::Weigh([1, 4, 4]),
+        Op::Feed { at: 0 },
+        Op::Lower(8),
+        Op::Sell { at: 1, quantity: 1 },
+        Op::Hear { at: 1, which: 0 },
+        push,
+        Op::FeedEnds { at: 0 },
+        Op::Receive(9),
+        Op::Weigh([1, 1, 1]),
+        Op::Wait(MINUTE_MS),
+        Op::Land { at: 0 },
+        Op::Sell { at: 0, quantity: 1 },
+        push,
+    ];
+    assert_eq!(shown_after(World::new(9, [2, 3, 3], [1; 3], [false; 3]), ops)[0], 2);
+}

@@ -435,6 +435,36 @@ impl World {
     }
 }
 
+/// The first channel sends a feed, a new owner or a sale gives it up, and it may land among other operations.
+fn lost_feed() -> impl Strategy<Value = Vec<Op>> {
+    let push = Op::Push { at: 0, fate: Fate::Answered };
+    let change = prop_oneof![(1..4i64).prop_map(Op::Lower), (1..6i64).prop_map(Op::Receive)];
+    let overtaken = (1..9i64).prop_map(move |units| {
+        vec![
+            Op::Lower(units),
+            Op::Sell { at: 1, quantity: 1 },
+            Op::Hear { at: 1, which: 0 },
+            push,
+            Op::Receive(units + 1),
+        ]
+    });
+    let loss = prop_oneof![Just(vec![Op::Claim { at: 0 }, push]), overtaken];
+    let later = prop_oneof![
+        2 => op(NAMES.len()),
+        2 => op(1),
+        2 => Just(push),
+        2 => Just(Op::Land { at: 0 }),
+        1 => Just(Op::FeedLands { at: 0 }),
+        1 => Just(Op::FeedEnds { at: 0 }),
+        1 => Just(Op::Wait(MINUTE_MS)),
+        1 => (1..9i64).prop_map(Op::Receive),
+        3 => (1..6i64).prop_map(|quantity| Op::Sell { at: 0, quantity }),
+    ];
+    (change, loss, proptest::collection::vec(later, 0..9)).prop_map(move |(change, loss, later)| {
+        [vec![change, Op::Feed { at: 0 }], loss, vec![Op::Wait(MINUTE_MS)], later].concat()
+    })
+}
+
 proptest! {
     #![proptest_config(common::cases(500))]
 
@@ -448,6 +478,20 @@ proptest! {
         // A lost answer, a late push, a late sale or an uncounted kit could let two channels sell one unit.
         let mut world = World::new(on_hand, shown, each, [false; 3]);
         for op in ops {
+            world.run(op).map_err(TestCaseError::fail)?;
+        }
+        world.calm_down().map_err(TestCaseError::fail)?;
+    }
+
+    #[test]
+    fn no_late_feed_causes_an_oversell(
+        on_hand in 1..12i64,
+        shown in [0..3i64, 0..4i64, 0..4i64],
+        feeds in proptest::collection::vec(lost_feed(), 1..4),
+    ) {
+        // A feed that nobody waits for may land and sell out between two readings.
+        let mut world = World::new(on_hand, shown, [1; 3], [false; 3]);
+        for op in feeds.concat() {
             world.run(op).map_err(TestCaseError::fail)?;
         }
         world.calm_down().map_err(TestCaseError::fail)?;
