@@ -198,7 +198,7 @@ fn a_mirror_holds_the_units_until_a_new_quantity_or_a_confirmation() {
     };
     for units in [4, 5] {
         let mut ledger = Ledger::connected("amazon/fba", START_MS);
-        ledger.hear(&[&placed(), &reading(5), &cancelled("inventory")]);
+        ledger.hear(&[&placed(), &reading(5), &cancelled("inventory"), &reading(5)]);
         assert_eq!(ledger.level("MUG"), (5, 3, true));
         if units == 5 {
             ledger.count(units);

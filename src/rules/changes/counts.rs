@@ -19,6 +19,7 @@ use crate::locations::Manager;
 use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
+use crate::stock::unfound::StockEvidence;
 
 pub use stored::changes::undo::{CountedLevel, later_than};
 
@@ -115,10 +116,13 @@ impl Engine {
         // An undo must bring the former count back. To keep that for each unchanged row of a feed would take all the room.
         let feed = self.data.feed_of(change);
         let is_repeat = *difference == 0 && feed.is_some() && feed == self.data.feed_of(index);
-        match feed.cloned() {
-            Some(feed) => self.record_manager(work, location, &Manager::Feed(feed)),
-            None => self.end_withholding(work, sku, location, at),
-        }
+        let evidence = if let Some(feed) = feed.cloned() {
+            self.record_manager(work, location, &Manager::Feed(feed));
+            StockEvidence::FeedRow { at, removed: -movement.amount() }
+        } else {
+            self.end_withholding(work, sku, location, at);
+            StockEvidence::Count(at)
+        };
         if !is_repeat {
             let (sku, location) = (sku.clone(), location.clone());
             done.push(UndoRow::Count {
@@ -137,7 +141,8 @@ impl Engine {
             is_repeat,
             is_crossed: false,
         };
-        self.add_count(work, sku, location, count);
+        self.add_count(sku, location, count);
+        self.release_unfound(work, sku, location, evidence);
         MovementOutcome::Applied
     }
 

@@ -26,6 +26,7 @@ use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 use crate::notices::NoticeEvent;
 use crate::stock::booking::NewMovement;
+use crate::stock::unfound::StockEvidence;
 use crate::{Amount, Id, Millis, Reply};
 
 pub use stored::erp::comparison::DifferenceCause;
@@ -285,7 +286,10 @@ impl Engine {
         let _ = self.admit_stock(work, sku);
         let single = LevelCount::single(work.stamp);
         let count = if is_timed { LevelCount { at, is_timed, ..single } } else { single };
-        self.add_count(work, sku, location, count);
+        self.add_count(sku, location, count);
+        if quantity != 0 {
+            self.release_unfound(work, sku, location, StockEvidence::Count(at));
+        }
         // The units are within the bounds of a level.
         let _ = self.record_difference(work, &movement);
         self.data.forget_drift(id);

@@ -209,21 +209,21 @@ impl Engine {
                 let amount = rest.min(share).min(free.positive());
                 (rest, total) = (rest - amount, total + free);
                 if amount > 0 && !self.data.is_counted_after(sku, &location, stock.at) {
-                    holds.push((sku, location, amount));
+                    holds.push((sku, location, amount, stock.at));
                 }
             }
             if total < stock.amount {
                 return;
             }
         }
-        for (sku, location, amount) in holds {
+        for (sku, location, amount, at) in holds {
             let movement = NewMovement {
                 reference: Some(alloc::format!("{} order {}", order_id.channel, order_id.id)),
                 reason: Some("cancelled as out of stock: off sale until it is counted"),
                 ..NewMovement::new(work, MovementKind::Hold, sku, 0, &location, cause)
                     .of_amount(amount)
             };
-            self.hold_unfound(work, &movement);
+            self.hold_unfound(work, &movement, at);
         }
     }
 }

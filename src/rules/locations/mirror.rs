@@ -17,6 +17,7 @@ use crate::ledger::{LevelCount, MovementKind};
 use crate::limits::{LOCATIONS_MAX, MIRROR_OUTDATED_MS, NAME_LEN_MAX, QUANTITY_MAX};
 use crate::machine::Work;
 use crate::stock::booking::NewMovement;
+use crate::stock::unfound::StockEvidence;
 use crate::{Data, Engine};
 
 pub use stored::locations::Mirror;
@@ -97,7 +98,10 @@ impl Engine {
             let sku = String::from(self.data.current_sku(sku));
             if self.data.can_mirror(&sku) {
                 if self.is_count_requested(&sku, &location) {
-                    self.add_count(work, &sku, &location, LevelCount::single(work.stamp));
+                    self.add_count(&sku, &location, LevelCount::single(work.stamp));
+                    if self.data.is_mirror_news(&sku, &location, *free) {
+                        self.release_unfound(work, &sku, &location, StockEvidence::Count(read_at));
+                    }
                 }
                 self.mirror_level(work, (channel, delivery), (&sku, &location), *free);
             }

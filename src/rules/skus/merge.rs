@@ -285,6 +285,7 @@ impl Engine {
                 sum.doubted = if is_doubted { work.stamp.index } else { 0 };
                 sum.is_counted |= level.is_counted;
                 sum.unfound += level.unfound;
+                sum.unfound_at = sum.unfound_at.max(level.unfound_at);
                 match &plan.sides {
                     None => sum.keep_older_count(&level),
                     Some(sides) => sum.put_counts(merged_counts(sides, &level, &own)),

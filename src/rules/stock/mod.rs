@@ -22,7 +22,7 @@ pub(crate) mod request;
 pub mod reservation;
 pub mod returns;
 mod sold_kits;
-mod unfound;
+pub(crate) mod unfound;
 
 pub use stored::stock::kits;
 pub use stored::stock::{Margins, Stock};

@@ -39,12 +39,14 @@ impl Data {
         counts.filter(|count| self.stands(count)).max_by_key(|count| count.at)
     }
 
-    /// Returns true if a level is in doubt, and no later count stands.
+    /// Returns true if a level has unfound units, or is in doubt and no later count stands.
     #[must_use]
     pub fn needs_count(&self, level: &Level) -> bool {
         let mut counts =
             level.earlier_counts.iter().map(|retained| &retained.count).chain(&level.count);
-        level.doubted > 0 && !counts.any(|count| count.index > level.doubted && self.stands(count))
+        level.unfound > 0
+            || level.doubted > 0
+                && !counts.any(|count| count.index > level.doubted && self.stands(count))
     }
 
     /// Returns true if a standing count includes a late report of the first time, and none of the second.
@@ -83,18 +85,11 @@ impl Engine {
     }
 
     /// Makes a count the newest of its level.
-    pub(crate) fn add_count(
-        &mut self,
-        work: &mut Work,
-        sku: &str,
-        location: &str,
-        count: LevelCount,
-    ) {
+    pub(crate) fn add_count(&mut self, sku: &str, location: &str, count: LevelCount) {
         if self.before_0_4() {
             return self.replace_count(sku, location, count);
         }
         self.stock_mut(sku).levels.entry(location).add_count(count);
-        self.release_unfound(work, sku, location);
     }
 
     /// Marks a level whose units on hand may be wrong.

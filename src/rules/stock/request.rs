@@ -20,6 +20,7 @@ use crate::machine::{Engine, Work};
 use crate::stock::Stock;
 use crate::stock::booking::NewMovement;
 use crate::stock::kits::Parts;
+use crate::stock::unfound::StockEvidence;
 use crate::{Amount, Key, Millis, MovementOutcome, Reply, Stamp, limits};
 
 impl Engine {
@@ -167,7 +168,8 @@ impl Engine {
             ..NewMovement::new(work, request.kind, sku, quantity, location, &request.id)
         };
         let recorded = if request.count.is_some() {
-            self.add_count(work, sku, location, LevelCount::single(work.stamp));
+            self.add_count(sku, location, LevelCount::single(work.stamp));
+            self.release_unfound(work, sku, location, StockEvidence::Count(work.stamp.now));
             self.end_withholding(work, sku, location, work.stamp.now);
             self.record_difference(work, &self.without_remainder(&movement))
         } else {

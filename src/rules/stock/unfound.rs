@@ -12,11 +12,25 @@ use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
 use crate::{Amount, Millis};
 
+/// The reason to release unfound units.
+#[derive(Clone, Copy)]
+pub(crate) enum StockEvidence {
+    /// A person's count at this time, or a changed quantity of an ERP or a mirror. It releases all units.
+    Count(Millis),
+    /// A feed's row. It may repeat an old number, so it releases only the units that it has removed.
+    FeedRow { at: Millis, removed: Amount },
+    /// The level no longer has the units. Their release puts nothing on sale.
+    Shortfall,
+}
+
 impl Data {
-    /// Returns true if a level was certainly counted after a time of a channel's clock.
+    /// Returns true if a level was certainly counted after a time of a channel's clock. A feed's row does not prove that.
     pub(crate) fn is_counted_after(&self, sku: &str, location: &str, at: Millis) -> bool {
-        let count = self.standing_count(sku, location);
-        count.is_some_and(|count| count.at > at.saturating_add(CLOCKS_APART_MS))
+        self.counts(sku, location).into_iter().map(|retained| retained.count).any(|count| {
+            count.at > at.saturating_add(CLOCKS_APART_MS)
+                && self.stands(&count)
+                && self.feed_of(count.index).is_none()
+        })
     }
 
     /// The available stock of a level, without the units that the last reading of its mirror lacked.
@@ -30,11 +44,14 @@ impl Data {
 }
 
 impl Engine {
-    /// Records the hold of unfound units, and requests a count.
-    pub(crate) fn hold_unfound(&mut self, work: &mut Work, hold: &NewMovement<'_>) {
+    /// Records the hold of units that were cancelled at a time of a channel's clock, and requests a count.
+    pub(crate) fn hold_unfound(&mut self, work: &mut Work, hold: &NewMovement<'_>, at: Millis) {
         if self.write_lines(work, hold).is_ok() {
-            self.stock_mut(hold.sku).levels.entry(hold.location).unfound += hold.amount();
             self.request_count(work, hold.sku, hold.location);
+            let latest = at.saturating_add(CLOCKS_APART_MS).min(work.stamp.now);
+            let mut level = self.stock_mut(hold.sku).levels.entry(hold.location);
+            level.unfound += hold.amount();
+            level.unfound_at = level.unfound_at.max(latest);
         }
     }
 
@@ -46,14 +63,28 @@ impl Engine {
         self.data.level(sku, location).is_some_and(|level| self.data.needs_count(&level))
     }
 
-    /// Releases all unfound units of a level that is counted, or else those that it no longer has.
-    pub(super) fn release_unfound(&mut self, work: &mut Work, sku: &str, location: &str) {
-        let Some(level) = self.data.level(sku, location) else { return };
-        let (amount, reason) = if self.data.needs_count(&level) {
-            (level.unfound.min(-level.exact_available()), "no longer in stock")
-        } else {
-            (level.unfound, "counted")
+    /// Releases the unfound units of a level, as far as the evidence suffices.
+    pub(crate) fn release_unfound(
+        &mut self,
+        work: &mut Work,
+        sku: &str,
+        location: &str,
+        evidence: StockEvidence,
+    ) {
+        let Some(level) = self.data.level(sku, location).filter(|level| level.unfound > 0) else {
+            return;
         };
+        let (covered, reason) = match evidence {
+            StockEvidence::Count(at) | StockEvidence::FeedRow { at, .. }
+                if at < level.unfound_at =>
+            {
+                return;
+            }
+            StockEvidence::Count(_) => (level.unfound, "counted"),
+            StockEvidence::FeedRow { removed, .. } => (removed, "no longer in stock"),
+            StockEvidence::Shortfall => (-level.exact_available(), "no longer in stock"),
+        };
+        let amount = level.unfound.min(covered);
         let release = NewMovement {
             reason: Some(reason),
             ..NewMovement::new(work, MovementKind::Release, sku, 0, location, "out of stock")
@@ -74,7 +105,7 @@ impl Engine {
         let levels = stock.into_iter().flat_map(|stock| stock.levels.iter());
         let held: Vec<_> = levels.filter(|(_, level)| level.unfound > 0).collect();
         for (location, _) in held {
-            self.release_unfound(work, sku, &location);
+            self.release_unfound(work, sku, &location, StockEvidence::Shortfall);
         }
     }
 }

@@ -275,7 +275,7 @@ impl Engine {
         };
         let difference = difference.max(-self.data.on_hand(sku, location));
         self.adjust_by_shop(work, id, location, difference, "first count of a new product");
-        self.add_count(work, sku, location, LevelCount::single(stamp));
+        self.add_count(sku, location, LevelCount::single(stamp));
         self.stock_mut(sku).levels.entry(location).is_counted = true;
         let note = CountNote::Given { index: stamp.index, units: self.data.on_hand(sku, location) };
         self.change_listing(id, |listing| listing.discrepancy.set_count_note(Some(note)));

@@ -41,6 +41,7 @@ fn quantities(stock: &Stock) -> BTreeMap<String, Level> {
         compared: None,
         doubted: 0,
         unfound: state::Amount::ZERO,
+        unfound_at: 0,
         ..level.clone()
     };
     levels.map(|(at, level)| (at.to_string(), quantities(&level))).collect()

@@ -115,6 +115,9 @@ pub struct Level {
     /// The reserved units that wait for a count, because their order was cancelled for lack of stock.
     #[serde(with = "formats::since_5")]
     pub unfound: Amount,
+    /// The latest possible time of the newest such cancellation. An older count releases nothing.
+    #[serde(with = "formats::since_5")]
+    pub unfound_at: Millis,
 }
 
 impl Level {

@@ -198,3 +198,23 @@ fn the_count_of_an_erp_has_its_time() {
         assert_mugs(&ledger, newer.unwrap_or(7));
     }
 }
+
+// An old file or the next run of a feed would put units on sale that nobody has found.
+#[test]
+fn only_a_new_count_releases_units_cancelled_as_out_of_stock() {
+    let mut ledger = counted(Node::default());
+    let (before, version) = (ledger.moment(), ledger.moment());
+    ledger.report("shop", common::image("1", before, &[("L", Some("MUG"), 2)]));
+    ledger.report("shop", common::image("1", version, &[("L", Some("MUG"), 0)]));
+    let lines = vec![("L".into(), 2)];
+    ledger.report("shop", Fact::OutOfStock { order: "1".into(), version, lines });
+    ledger.count("MUG", 9, Some(before)).unwrap();
+    ledger.feed = Some("supplier".into());
+    for units in [9, 9, 8] {
+        ledger.count_now("MUG", units);
+        assert_eq!((ledger.level("MUG").available(), ledger.asks_for_count()), (7, true));
+    }
+    ledger.feed = None;
+    ledger.count_now("MUG", 8);
+    assert_eq!(ledger.level("MUG").available(), 8);
+}
