@@ -240,8 +240,8 @@ pub(crate) static BUGS: &[Bug] = &[
     Bug {
         breaks: "no timer puts missing units back on sale",
         file: "src/rules/sync/waiting.rs",
-        right: "lacks_orders || !origin.is_doubtful()",
-        wrong: "lacks_orders && !origin.is_doubtful()",
+        right: "lacks_poll || !found.origin.is_doubtful()",
+        wrong: "lacks_poll && !found.origin.is_doubtful()",
         caught_by: state("evidence::no_sold_unit_returns_to_sale_while_orders_are_cut_off"),
     },
     Bug {

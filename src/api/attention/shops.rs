@@ -191,7 +191,7 @@ impl ShopCheck<'_> {
             Condition::removal_stalled(
                 name,
                 listings,
-                leaving.deadline().map(rfc3339).unwrap_or_default(),
+                self.state.removal_deadline(self.channel).map(rfc3339).unwrap_or_default(),
             )
         } else {
             Condition::channel_leaving(name, listings)

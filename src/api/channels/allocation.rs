@@ -275,8 +275,8 @@ pub(crate) async fn rebalance(
 /// Removes a channel.
 ///
 /// Its share goes to the others, and its listings are lowered to 0. What it shows still counts until nothing can be
-/// sold from any of them. Then the channel is deleted. A `PUT` or `…/add` before that keeps the channel. If no listing
-/// leaves for a day, the channel is abandoned.
+/// sold from any of them. Then the channel is deleted. A `PUT` or `…/add` before that keeps the channel. If a shop
+/// cannot be lowered, it stays until the call is repeated with `abandon`.
 #[utoipa::path(delete, path = "/v1/channels/{channel}", operation_id = "delete_channel",
     tag = "channels", params(("channel" = String, Path), ChannelRemoval),
     responses((status = 200, body = RemovalProgress), (status = 400, body = Problem), (status = 404, body = Problem),

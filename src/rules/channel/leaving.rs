@@ -2,8 +2,8 @@
 //!
 //! The other listings get its share, and its own quantity is lowered to 0. Units that may still be sold from it still
 //! limit what the others show. A listing is removed once nothing can be sold from it any more, and a channel with its
-//! last listing. With `abandon` it is removed at once, whatever it shows, and limits the others no longer. A channel is
-//! also abandoned once none of its listings has left for a day, so that each removal ends.
+//! last listing. With `abandon` it is removed at once, whatever it shows, and limits the others no longer. Only a person
+//! abandons a shop, because it may go on selling.
 //!
 //! The [catalogue](crate::links::catalogue) keeps the links of a removed channel for a time.
 //!
@@ -13,7 +13,7 @@
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use crate::channel::Leaving;
+use crate::channel::{Channel, Leaving};
 use crate::command::ListingSpec;
 use crate::limits::{CHANNELS_MAX, WALKED_SKUS_MAX};
 use crate::links::names::ItemId;
@@ -71,11 +71,17 @@ impl Engine {
         }
     }
 
+    /// When a stalled removal ends by itself. That of a shop never does, because its units would go on sale elsewhere.
+    #[must_use]
+    pub fn removal_deadline(&self, channel: &Channel) -> Option<Millis> {
+        if self.keeps_missing(channel) { None } else { channel.leaving?.deadline() }
+    }
+
     /// The earliest deadline of a removal, and its channel.
     #[must_use]
     pub fn next_removal_deadline(&self) -> Option<(Millis, &String)> {
         let channels = self.data.channels.iter();
-        channels.filter_map(|(name, channel)| Some((channel.leaving?.deadline()?, name))).min()
+        channels.filter_map(|(name, channel)| Some((self.removal_deadline(channel)?, name))).min()
     }
 
     /// Abandons the channel with that deadline.

@@ -342,6 +342,7 @@ impl Engine {
         if !is_complete {
             return;
         }
+        self.record_polled_through(channel, requested_by.min(work.stamp.now));
         let deferred = self.deferred_skus(channel);
         let waiting: Vec<ListingId> = self
             .checked_by_poll(channel)

@@ -10,8 +10,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::channel::Channel;
-use crate::limits::LOOKED_AT_ONCE_MAX;
-use crate::listing::{Class, Edit, ListingId, WaitReason};
+use crate::limits::{LOOKED_AT_ONCE_MAX, SETTING_KEEP_MS};
+use crate::listing::{Class, Difference, Edit, ListingId, WaitReason};
 use crate::machine::{Engine, Work};
 use crate::{Millis, Reply};
 
@@ -84,18 +84,47 @@ impl Engine {
         !channel.definition.shows_on_hand()
     }
 
+    /// Records that a complete poll has covered a channel's sales up to a time.
+    pub(super) fn record_polled_through(&mut self, channel: &str, through: Millis) {
+        if self.before_0_5() {
+            return;
+        }
+        if let Some(channel) = self.data.channel_mut(channel) {
+            channel.polled_through = channel.polled_through.max(through);
+        }
+    }
+
+    /// Drops the differences that repeat another listing's edit. Missing units may be an equal sale
+    /// instead, so they wait for a poll of their own channel.
+    pub(super) fn forget_twins(&mut self, id: &ListingId, is_twin: impl Fn(&Difference) -> bool) {
+        let channel = self.data.channels.get(id.channel());
+        let unrecorded_from = channel
+            .filter(|channel| self.keeps_missing(channel))
+            .map_or(Millis::MAX, Channel::unrecorded_from);
+        self.change_listing(id, |listing| {
+            let unexplained = listing.discrepancy.unexplained_mut();
+            unexplained.await_poll(|found| is_twin(found) && unrecorded_from <= found.since);
+            unexplained.forget_edits(&is_twin);
+        });
+    }
+
     /// Runs the timers of a listing. Returns the differences that have expired.
+    ///
+    /// A doubt delays raises of split stock, and expires only after the poll that it has requested.
     pub(crate) fn wake_listing(&mut self, id: &ListingId, now: Millis) -> Option<Edit> {
         let channel = self.data.channels.get(id.channel());
         let keeps_missing = channel.is_some_and(|channel| self.keeps_missing(channel));
-        let lacks_orders = channel.is_some_and(|channel| channel.lacks_orders);
+        let unrecorded_from = channel
+            .filter(|channel| channel.lacks_orders || self.data.takes_split_stock(&id.sku))
+            .map_or(Millis::MAX, Channel::unrecorded_from);
         self.change_listing(id, |listing| {
             // An uncounted listing keeps its quantity anyway.
             let may_be_sold = keeps_missing && !listing.discrepancy.is_uncounted();
-            listing
-                .discrepancy
-                .unexplained_mut()
-                .mark_overdue(now, |origin| may_be_sold && (lacks_orders || !origin.is_doubtful()));
+            listing.discrepancy.unexplained_mut().mark_overdue(now, |found| {
+                // The deadline of merged doubts is that of the newest.
+                let lacks_poll = unrecorded_from <= found.until.saturating_sub(SETTING_KEEP_MS);
+                may_be_sold && (lacks_poll || !found.origin.is_doubtful())
+            });
             listing.wake(now)
         })
     }

@@ -9,7 +9,7 @@ use state::command::{Command, Fact, Outcome, Settled};
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, DRIFTS_MAX, HOUR_MS, MINUTE_MS};
 use state::listing::ListingId;
-use state::listing::WaitReason::{self, OrdersUnread, PossibleSale, ReportedSale};
+use state::listing::WaitReason::{self, OrdersUnread, PollAwaited, PossibleSale, ReportedSale};
 use state::machine::restore::RestorePlan;
 use state::notices::attention::AttentionEvent;
 use state::sync::drift::{Drift, DriftEdits, Drifts};
@@ -371,4 +371,64 @@ fn missing_units_outlast_new_settings_of_their_listing() {
     shops.node.apply(Command::List(vec![(SKU.into(), "a".into(), spec)]));
     shops.pass(1);
     assert_eq!(shops.shown(), [15; 2]);
+}
+
+// The shop sells exactly the units of a raise whose response is lost, so the raise seems to have failed.
+#[test]
+fn a_doubt_expires_only_after_a_poll() {
+    for is_healthy in [true, false] {
+        let mut shops = Shops::new("generic", Overwrite, Mode::Split);
+        shops.node.deliver("a", vec![Fact::Polled { cursor: shops.node.now }]);
+        shops.receive(STOCK);
+        let (before, step) = (shops.shown()[0], shops.node.intend("a", SKU).unwrap());
+        let intent = (shops.node.epoch("a"), shops.node.index);
+        let (revision, _) = shops.stores[0].carry_out(SKU, &step, before);
+        let sold = shops.shown()[0] - before;
+        shops.orders.push(shops.stores[0].sell(SKU, sold, shops.node.now));
+        shops.node.apply(common::settle("a", intent, SKU, revision, Settled::Observed(before)));
+        if is_healthy {
+            shops.node.now = shops.node.state.poll_due_at("a", shops.node.now).unwrap();
+        } else {
+            shops.pass(DAY_MS);
+            assert_eq!(shops.waiting(), [(sold, PollAwaited)]);
+            assert!(shops.shown().iter().sum::<i64>() <= 2 * STOCK - sold);
+        }
+        shops.deliver_orders();
+        shops.end_poll("a");
+        shops.pass(state::limits::SETTING_KEEP_MS);
+        assert_eq!(shops.node.state.data().listing("a", SKU).unwrap().doubtful(), 0);
+    }
+}
+
+// The other shop's poll would end both differences.
+#[test]
+fn a_sale_that_equals_another_shops_edit_waits_for_its_own_poll() {
+    let mut shops = Shops::new("generic", Ask, Mode::Shared);
+    shops.node.deliver("a", vec![Fact::Polled { cursor: shops.node.now }]);
+    shops.sell(1);
+    shops.stores[1].set(SKU, STOCK - 1);
+    shops.pass(1);
+    shops.pass(5 * MINUTE_MS);
+    shops.end_poll("b");
+    shops.pass(DAY_MS);
+    assert_eq!(shops.waiting(), [(1, PollAwaited)]);
+    shops.deliver_orders();
+    shops.end_poll("a");
+    assert!(shops.waiting().is_empty());
+}
+
+// The sold units would leave with the channel.
+#[test]
+fn a_stalled_removal_waits_for_a_person() {
+    let mut shops = Shops::new("generic", Overwrite, Mode::Shared);
+    shops.sell(5);
+    shops.pass(1);
+    shops.node.apply(Command::RemoveChannel { channel: "a".into(), abandon: false });
+    for _ in 0..3 {
+        shops.pass(DAY_MS);
+    }
+    assert_eq!((shops.shown()[1], shops.waiting()), (15, vec![(5, OrdersUnread)]));
+    shops.node.apply(Command::RemoveChannel { channel: "a".into(), abandon: true });
+    shops.node.apply(Command::Tick);
+    assert!(!shops.node.state.data().channels.contains_key("a"));
 }

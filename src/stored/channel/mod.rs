@@ -148,6 +148,9 @@ pub struct Channel {
     /// True while no node can record its orders, or missing units are overdue. No listing is raised meanwhile.
     #[serde(with = "formats::since_5")]
     pub lacks_orders: bool,
+    /// The time up to which a complete poll has covered its sales. Polls report it only while units wait.
+    #[serde(with = "formats::since_5")]
+    pub polled_through: Millis,
 }
 
 /// The places from which a channel sells, such as a warehouse and a shop. In the ledger they are locations.
@@ -231,6 +234,19 @@ impl Channel {
             closed: None,
             deducts_shipped: false,
             lacks_orders: false,
+            polled_through: 0,
+        }
+    }
+
+    /// The time from which its sales may be unrecorded. A channel that was never polled relies on its webhooks.
+    #[must_use]
+    pub const fn unrecorded_from(&self) -> Millis {
+        if self.lacks_orders {
+            0
+        } else if self.cursor.is_some() {
+            self.polled_through.saturating_add(1)
+        } else {
+            Millis::MAX
         }
     }
 
@@ -330,7 +346,7 @@ impl Channel {
 }
 
 impl Leaving {
-    /// When the channel is abandoned, unless another listing leaves. A used-up limit of calls ends before that.
+    /// When a removal with a time limit ends, unless another listing leaves. A used-up limit of calls ends before that.
     #[must_use]
     pub fn deadline(self) -> Option<Millis> {
         if self.is_abandoned { None } else { self.progressed.map(|at| at + DAY_MS) }

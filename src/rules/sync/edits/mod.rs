@@ -175,9 +175,7 @@ impl Engine {
             .iter()
             .filter_map(|(_, sibling)| sibling.discrepancy.traces().time_of(edit.trace()?, now));
         if typed.any(|at| updated <= at) {
-            self.change_listing(id, |listing| {
-                listing.discrepancy.unexplained_mut().forget_edits(is_new);
-            });
+            self.forget_twins(id, is_new);
             return;
         }
         let has_like = |listing: &Listing| {
@@ -242,9 +240,7 @@ impl Engine {
         edit = edit.doubted(self.uncertainty_of(id, listing, edit));
         edit = edit.doubted(is_copy.then_some(EditUncertainty::Repeated));
         for (twin, _) in twins {
-            self.change_listing(&twin, |listing| {
-                listing.discrepancy.unexplained_mut().forget_edits(|found| edit.is_like(found));
-            });
+            self.forget_twins(&twin, |found| edit.is_like(found));
         }
         if let Some(trace) = edit.trace() {
             self.trace(id, trace);

@@ -90,6 +90,15 @@ impl Unexplained {
         self.0.iter_mut().filter(|found| found.may_be_drift())
     }
 
+    /// Keeps the missing units of the matching edits off sale until a poll. They become no drift.
+    pub fn await_poll(&mut self, is_meant: impl Fn(&Difference) -> bool) {
+        for found in self.edits_mut() {
+            if found.units < 0 && found.wait_reason().is_none() && is_meant(found) {
+                found.origin = DifferenceOrigin::SkippedRestock;
+            }
+        }
+    }
+
     /// Drops the possible edits that match `is_meant`, because they are already accounted for.
     pub fn forget_edits(&mut self, is_meant: impl Fn(&Difference) -> bool) {
         self.end(Evidence::Superseded, |found| found.may_be_drift() && is_meant(found));
@@ -360,10 +369,10 @@ impl Unexplained {
         units - ended.iter().map(|part| part.units.abs()).sum::<i64>()
     }
 
-    /// Lets purchases, and missing units of an origin that `may_be_sold`, wait beyond their deadline.
-    pub fn mark_overdue(&mut self, now: Millis, may_be_sold: impl Fn(DifferenceOrigin) -> bool) {
+    /// Lets purchases, and missing units that `may_be_sold`, wait beyond their deadline.
+    pub fn mark_overdue(&mut self, now: Millis, may_be_sold: impl Fn(&Difference) -> bool) {
         for found in self.0.iter_mut().filter(|found| found.units < 0 && found.until <= now) {
-            if found.purchase.is_some() || may_be_sold(found.origin) {
+            if found.purchase.is_some() || may_be_sold(found) {
                 found.until = Millis::MAX;
                 // The listed orders may be incomplete after an outage, so no edit is accepted unasked.
                 found.marks.uncertainty.get_or_insert(EditUncertainty::Orders);
