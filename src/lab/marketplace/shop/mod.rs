@@ -360,6 +360,19 @@ impl SimulatedShop {
         })
     }
 
+    /// Adds a line as "Add item(s)" in `WooCommerce` does: the API lists it, but no stock moves and no webhook is sent.
+    pub fn stage_line(&self, order: u64, sku: &str, units: u32) -> Result<(), ShopError> {
+        self.inner.act(|state| {
+            let item = state.book.item_of(sku)?;
+            state.book.stage_line(order, item, units)
+        })
+    }
+
+    /// Takes the stock of the staged line, as "Update" in `WooCommerce` does.
+    pub fn deduct_staged_line(&self, order: u64) -> Result<(), ShopError> {
+        self.inner.transact(|state, now| Ok(((), state.book.deduct_staged_line(order, now)?)))
+    }
+
     /// Takes unshipped units out of an order, as the merchant does. They are for sale again, without a refund.
     pub fn take_out(&self, order: u64, sku: &str, units: u32) -> Result<(), ShopError> {
         self.inner.transact(|state, now| Ok(((), state.book.take_out(order, sku, units, now)?)))

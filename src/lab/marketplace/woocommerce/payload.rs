@@ -53,7 +53,7 @@ pub(super) fn order(order: &ShopOrder) -> Value {
         "date_completed_gmt": completed,
         "total": money(units),
         "payment_url": format!("https://shop.example/checkout/order-pay/{}/", order.id),
-        "line_items": order.lines.chunk_by(|a, b| a.bundle == b.bundle).flat_map(|parts| lines(parts, order.paid)).collect::<Vec<_>>(),
+        "line_items": line_items(order),
         "refunds": order.refunds.iter().map(|refund| json!({
             "id": refund.id, "reason": "", "total": format!("-{}", money(refund.quantity)),
         })).collect::<Vec<_>>(),
@@ -61,11 +61,21 @@ pub(super) fn order(order: &ShopOrder) -> Value {
     })
 }
 
+/// All lines of an order. A line has `_reduced_stock` from its deduction until the order is cancelled.
+///
+/// Source: `wc-stock-functions.php`, `wc-admin-functions.php` and `class-wc-ajax.php` of the plugin.
+fn line_items(order: &ShopOrder) -> Vec<Value> {
+    let is_deducted = order.paid && order.status != ShopOrderStatus::Cancelled;
+    let groups = order.lines.chunk_by(|a, b| a.bundle == b.bundle);
+    let staged = order.staged_line.as_deref().map(|staged| line(staged, false));
+    groups.flat_map(|parts| lines(parts, is_deducted)).chain(staged).collect()
+}
+
 /// Lines that are parts of the same bundle, or of none. A bundle has a line of its own before them.
 ///
 /// Source: the REST API reference of the extension Product Bundles.
-fn lines(parts: &[ShopOrderLine], is_paid: bool) -> Vec<Value> {
-    let mut lines: Vec<Value> = parts.iter().map(|part| line(part, is_paid)).collect();
+fn lines(parts: &[ShopOrderLine], is_deducted: bool) -> Vec<Value> {
+    let mut lines: Vec<Value> = parts.iter().map(|part| line(part, is_deducted)).collect();
     let Some(bundle) = parts.first().and_then(|part| part.bundle.as_ref()) else { return lines };
     for fields in lines.iter_mut().filter_map(Value::as_object_mut) {
         fields.insert("bundled_by".to_owned(), json!(bundle.id));
@@ -107,10 +117,10 @@ pub(super) fn units(quantity: &Value, in_tenths: bool) -> Option<i64> {
     }
 }
 
-fn line(line: &ShopOrderLine, is_paid: bool) -> Value {
+fn line(line: &ShopOrderLine, is_deducted: bool) -> Value {
     let quantity = |units| quantity(units, line.in_tenths);
     let reduced = line.ordered - line.cancelled - line.returned;
-    let reduced = is_paid.then(|| meta(line.id * 10, "_reduced_stock", &quantity(reduced)));
+    let reduced = is_deducted.then(|| meta(line.id * 10, "_reduced_stock", &quantity(reduced)));
     let mut meta: Vec<Value> = reduced.into_iter().collect();
     if line.restocked > 0 {
         meta.push(self::meta(

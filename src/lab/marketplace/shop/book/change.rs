@@ -78,6 +78,7 @@ impl OrderBook {
             trashed: false,
             is_earlier: false,
             lines,
+            staged_line: None,
             refunds: Vec::new(),
             shipments: Vec::new(),
             edits: Vec::new(),
@@ -313,16 +314,40 @@ impl OrderBook {
         quantity: u32,
         now: Millis,
     ) -> Result<ShopChange, ShopError> {
+        self.stage_line(id, item, quantity)?;
+        self.deduct_staged_line(id, now)
+    }
+
+    /// Stores a line without changing the stock or the order's time of change.
+    pub(crate) fn stage_line(
+        &mut self,
+        id: u64,
+        item: usize,
+        quantity: u32,
+    ) -> Result<(), ShopError> {
         self.check_editable(id)?;
         self.check_shown(&[(item, quantity)])?;
-        self.take(id, item, quantity, now);
         let line =
             self.line(item, quantity).ok_or_else(|| ShopError::UnknownSku(item.to_string()))?;
         let order = self.orders.get_mut(&id).ok_or(ShopError::UnknownOrder(id))?;
+        order.staged_line = Some(Box::new(line));
+        Ok(())
+    }
+
+    /// Takes the units of an order's staged line, whatever the shop shows by now.
+    pub(crate) fn deduct_staged_line(
+        &mut self,
+        id: u64,
+        now: Millis,
+    ) -> Result<ShopChange, ShopError> {
+        self.check_editable(id)?;
+        let order = self.orders.get_mut(&id).ok_or(ShopError::UnknownOrder(id))?;
+        let line = order.staged_line.take().ok_or(ShopError::UnknownOrder(id))?;
+        let (item, pick) = (line.item, Pick { line: order.lines.len(), units: line.ordered });
         order.status = ShopOrderStatus::Open;
-        order.lines.push(line);
-        let place = order.lines.len() - 1;
-        Ok(self.note_edit(id, Pick { line: place, units: i64::from(quantity) }, now))
+        order.lines.push(*line);
+        self.take(id, item, u32::try_from(pick.units).unwrap_or(0), now);
+        Ok(self.note_edit(id, pick, now))
     }
 
     /// Takes unshipped units of one SKU out of an order. They are for sale again, without a refund.

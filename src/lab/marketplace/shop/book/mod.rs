@@ -115,6 +115,8 @@ pub struct ShopOrder {
     /// It was shipped before the shop started, and took none of its stock.
     is_earlier: bool,
     pub lines: Vec<ShopOrderLine>,
+    /// A further line that the order editor has stored, and that has taken no stock yet.
+    pub(crate) staged_line: Option<Box<ShopOrderLine>>,
     /// Refunds with the same id are one refund.
     pub(crate) refunds: Vec<ShopRefund>,
     /// Shipments with the same id are one shipment.
