@@ -140,6 +140,9 @@ pub struct OrderTraits {
     /// True if the shop says that it has put the cancelled or returned units back on sale.
     #[serde(with = "formats::since_4")]
     pub is_restocked: bool,
+    /// The ids of the open lines for which the shop reports no deduction from its own stock.
+    #[serde(with = "formats::since_5")]
+    pub undeducted: Vec<String>,
 }
 
 impl OrderTraits {

@@ -36,8 +36,7 @@ type Named<'a> = (&'a str, Option<&'a str>, Option<&'a str>);
 const CHANGED_TOO_LATE: &str = types::errors::ErrorCode::OrderFinished.text();
 
 impl Engine {
-    /// Validates an image, adds the untracked lines that count or makes line ids stable, and merges
-    /// it.
+    /// Validates an image, selects the lines that count or makes line ids stable, and merges it.
     pub(super) fn image<T: Text>(
         &mut self,
         work: &mut Work,
@@ -57,7 +56,10 @@ impl Engine {
         let (order_id, stated) = (OrderId::new(cause.channel, order), traits.unwrap_or(&none));
         self.adopt_order(work, &order_id, |order| order.likeness(version, stated, lines));
         let head = (order, version, is_complete);
-        if let Some(lines) = self.with_untracked(&order_id, lines, stated) {
+        let selected = self
+            .with_untracked(&order_id, lines, stated)
+            .or_else(|| self.without_undeducted(&order_id, lines, stated));
+        if let Some(lines) = selected {
             return self.merge_image(work, cause, head, &lines, traits);
         }
         match self.with_stable_ids(&order_id, lines, stated) {

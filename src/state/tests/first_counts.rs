@@ -178,6 +178,27 @@ fn untracked_lines_count_for_skus_with_stock() {
     assert_eq!((available(&node), node.state.data().stock.len()), (3, 1));
 }
 
+// An added line came off by a push, and again in the shop. Other sales must not wait for a deduction that may never come.
+#[test]
+fn only_an_added_line_waits_for_its_deduction() {
+    let (sold, added) = ("whole 1 v1 L1=MUG?1*1", "undeducted 1 v2 L1=MUG?1*1 L2=MUG?1*3");
+    let saved = "whole 1 v2 L1=MUG?1*1 L2=MUG?1*3";
+    for (tracking, facts, units) in [
+        ("own", format!("{sold} | {added}"), 9),
+        ("own", format!("{sold} | {added} | {saved}"), 6),
+        ("own", format!("{sold} | {saved} | {added}"), 6),
+        ("own", format!("{sold} | undeducted 1 v2 L2=MUG?1*3"), 10),
+        ("own", format!("whole 1 v1 L1=MUG?1*0 | {added}"), 6),
+        ("own", added.to_string(), 6),
+        ("untracked", format!("{sold} | {added}"), 6),
+    ] {
+        let node = play(&format!(
+            "SHOPS; receipt MUG 10; deliver a 1 | product 1 v1 1=MUG,{tracking}; deliver a 2 | {facts}"
+        ));
+        assert_eq!(available(&node), units, "{tracking}: {facts}");
+    }
+}
+
 // A shop that was only watched lowered the live one: by its orders, its holds and its share.
 #[test]
 fn a_connecting_shop_changes_no_other() {

@@ -126,6 +126,24 @@ async fn sales_of_an_untracked_listing_count() {
     until_true("it is shipped", async || node.get("/v1/stock/MUG").await["on_hand"] == 3).await;
 }
 
+// A poll between "Add item(s)" and "Update" made the node deduct the line before the shop did.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_item_added_to_an_order_is_deducted_once() {
+    let cluster = Cluster::start(1, |_| {}).await;
+    let node = &cluster.nodes[0];
+    let shop = start(ShopKind::WooCommerce, "MUG", 10).await;
+    let order = shop.sell_one("MUG", 2).unwrap();
+    connect(node, "a", &shop, "--opening shop --edits accept --live").await.unwrap();
+    let available = async || node.get("/v1/stock/MUG").await["available"].clone();
+    shop.stage_line(order, "MUG", 3).unwrap();
+    // The refund shows that the node has read the order with its new line.
+    shop.reduce(order, "MUG", 1, true).unwrap();
+    until_true("only the refund is recorded", async || available().await == 9).await;
+    shop.deduct_staged_line(order).unwrap();
+    until_true("the line is recorded", async || available().await == 6).await;
+    shows(&shop, &[("MUG", 6)]).await;
+}
+
 // The shop had shown Amazon's 10 units, and offered 20 once it sold from there too. Nobody was told.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_opening_count_that_may_include_managed_stock_is_a_question() {

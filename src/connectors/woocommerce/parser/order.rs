@@ -85,14 +85,17 @@ struct Line {
 /// The order itself says which refunded units were put back into stock. Each line keeps a count,
 /// `_restock_refunded_items`, which `wc_restock_refunded_items` writes before it sets the order's time of change. The
 /// list of refunds (`/orders/{id}/refunds`) does not say whether units were put back, so it is not read.
-/// `_reduced_stock` is read only at the end of an order. It is missing until the shop has reduced its stock, and for
-/// goods whose stock the shop does not manage.
+///
+/// A line gets `_reduced_stock` when the shop deducts it: at the payment (`wc_reduce_stock_levels`), or when an edited
+/// order is saved (`wc_maybe_adjust_line_item_product_stock`). It is removed when the order is cancelled or pending
+/// again. Goods whose stock the shop does not manage never have it.
 pub(super) fn interpret(value: &Value, settings: &OrderSettings) -> Result<ParseResult, String> {
     let order: Order = json::shaped(value)?;
     let status = settings.meaning(&order.status);
     let version = stage_of(status).within_second(modified_ms(&order.date_modified_gmt)?);
     json::check_lines(order.line_items.len())?;
-    let ReadLines { lines, ended, is_complete, is_reduced, odd } = order.lines(value, status);
+    let ReadLines { lines, ended, is_complete, is_reduced, undeducted, odd } =
+        order.lines(value, status);
     let traits = OrderTraits {
         placed: time_of(&order.date_created_gmt).unwrap_or(0),
         key: Some(order_key(order.key.as_str().unwrap_or_default())),
@@ -108,6 +111,7 @@ pub(super) fn interpret(value: &Value, settings: &OrderSettings) -> Result<Parse
         is_pending: stage_of(status) == Stage::Before,
         is_restocked: status == "cancelled" && !is_reduced
             || lines.iter().any(|line| line.returned > 0),
+        undeducted,
         ..OrderTraits::default()
     };
     let id = order.id.to_string();
@@ -132,6 +136,8 @@ struct ReadLines {
     is_complete: bool,
     /// True if the shop has taken units of some line off its stock.
     is_reduced: bool,
+    /// The ids of the open lines that the shop has not deducted.
+    undeducted: Vec<String>,
     odd: OddLines,
 }
 
@@ -194,13 +200,21 @@ impl Order {
                 continue;
             }
             let reduced = line.as_ref().ok().and_then(|line| line.measure("_reduced_stock").ok());
-            read.is_reduced |= reduced.is_some_and(|units| units.taken() > 0);
+            let is_reduced = reduced.is_some_and(|units| units.taken() > 0);
+            read.is_reduced |= is_reduced;
             let id = value.get("id").and_then(Value::as_u64).map(|id| id.to_string());
             let image = line.and_then(|line| line.image(self, status));
             let image = read.odd.take(id.as_deref().unwrap_or("?"), image).flatten();
             let is_open = image.as_ref().is_none_or(|image| image.fulfilled < image.quantity);
             let ended = if has_ended && is_open { id } else { None };
             read.ended.extend(ended.map(|line| RemainingUnits { line, units: 0 }));
+            if let Some(image) = &image
+                && is_open
+                && image.returned == 0
+                && !is_reduced
+            {
+                read.undeducted.push(image.id.clone());
+            }
             read.is_complete &= image.is_some();
             read.lines.extend(image);
         }

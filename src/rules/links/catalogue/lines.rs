@@ -130,16 +130,42 @@ impl Engine {
             order_line.map_or(has_stock, |line| line.version > 0)
                 && units.iter().all(|units| (0..=limits::QUANTITY_MAX).contains(units))
         };
-        let tracked = lines.iter().map(|line| LineImage {
-            id: String::from(&*line.id),
-            listing: line.listing.as_deref().map(String::from),
-            sku: line.sku.as_deref().map(String::from),
-            quantity: line.quantity,
-            fulfilled: line.fulfilled,
-            returned: line.returned,
-        });
+        let tracked = lines.iter().map(owned_line);
         let all: Vec<_> = tracked.chain(traits.untracked.iter().filter(counts).cloned()).collect();
         (all.len() > lines.len()).then_some(all)
+    }
+
+    /// The lines of an image without those that were added to a recorded sale and are still
+    /// [undeducted](OrderTraits::undeducted); `None` if it has no such line. A push would take their units off the listing,
+    /// and the shop would then take them again.
+    ///
+    /// An order's first lines and untracked listings do not wait, because the shop may never deduct them.
+    pub(crate) fn without_undeducted(
+        &self,
+        order_id: &OrderId,
+        lines: &[LineImage<impl Text>],
+        traits: &OrderTraits,
+    ) -> Option<Vec<LineImage>> {
+        if traits.undeducted.is_empty() {
+            return None;
+        }
+        let order = self.order(order_id)?;
+        if order.lines.values().all(|line| line.quantity == 0)
+            || traits.key.is_some_and(|key| order.is_other(key, traits.placed, lines))
+        {
+            return None;
+        }
+        let tracking = |id: &str| self.entry_named(&order_id.channel, id)?.item.tracking;
+        let waits = |line: &LineImage| {
+            !order.lines.contains_key(&line.id)
+                && traits.undeducted.contains(&line.id)
+                && matches!(
+                    line.listing.as_deref().and_then(tracking),
+                    Some(Tracking::Own | Tracking::Parent(_))
+                )
+        };
+        let rest: Vec<_> = lines.iter().map(owned_line).filter(|line| !waits(line)).collect();
+        (rest.len() < lines.len()).then_some(rest)
     }
 
     /// Lets the lines that wait for an id go on.
@@ -159,5 +185,16 @@ impl Engine {
         for key in due.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
             self.end_wait(work, &key);
         }
+    }
+}
+
+fn owned_line(line: &LineImage<impl Text>) -> LineImage {
+    LineImage {
+        id: String::from(&*line.id),
+        listing: line.listing.as_deref().map(String::from),
+        sku: line.sku.as_deref().map(String::from),
+        quantity: line.quantity,
+        fulfilled: line.fulfilled,
+        returned: line.returned,
     }
 }

@@ -143,6 +143,7 @@ pub fn fact(text: &str) -> Fact {
         }
         ["fulfilled" | "mirror", ..] => Fact::Mirror(mirrored(text)),
         ["untracked" | "placed", order, ref rest @ ..] => with_traits(order, rest),
+        ["undeducted", order, v, ref lines @ ..] => undeducted(order, version(v), lines),
         ["copy", order, v, of, ref lines @ ..] => copy(order, version(v), of, lines),
         ["refund", order, v, id, part, how] => {
             let removal = match how {
@@ -443,4 +444,12 @@ fn with_traits(order: &str, words: &[&str]) -> Fact {
         lines,
         traits: traits.boxed(),
     }
+}
+
+/// A whole order whose last line the shop has not deducted.
+fn undeducted(order: &str, version: u64, words: &[&str]) -> Fact {
+    let lines: Vec<_> = words.iter().map(|word| image_line(word)).collect();
+    let undeducted = vec![lines.last().unwrap().id.clone()];
+    let traits = OrderTraits { undeducted, ..OrderTraits::default() }.boxed();
+    Fact::Image { order: order.into(), version, whole: true, lines, traits }
 }

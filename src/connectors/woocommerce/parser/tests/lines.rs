@@ -171,3 +171,19 @@ fn only_a_cancellation_counts_as_a_restock() {
         assert_eq!(traits.is_restocked, status == "cancelled", "{status}");
     }
 }
+
+// The order editor stores a line before it takes the stock. A shipped or restocked line must not wait for that.
+#[test]
+fn an_open_line_without_reduced_stock_is_undeducted() {
+    let line = |id: u64, key: &str| json!({"id": id, "product_id": id, "quantity": 2, "meta_data": [{"key": key, "value": "2"}]});
+    let items = [line(1, "_reduced_stock"), line(2, "size"), line(3, "_restock_refunded_items")];
+    for (status, expected) in
+        [("on-hold", "2"), ("processing", "2"), ("completed", ""), ("cancelled", "")]
+    {
+        let mut order = order_of(&json!(items));
+        order["status"] = json!(status);
+        let facts = facts(said("order.updated", &order));
+        let Fact::Image { traits: Some(traits), .. } = &facts[0] else { panic!("{facts:?}") };
+        assert_eq!(traits.undeducted.join(" "), expected, "{status}");
+    }
+}
