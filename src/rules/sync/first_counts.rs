@@ -2,8 +2,9 @@
 //!
 //! The listing is [uncounted](crate::listing::Discrepancy::is_uncounted), and keeps its quantity,
 //! until its channel has listed the orders from before its last change. That quantity then becomes
-//! the available one. If two new listings show 10 and 8, the count is 8. The other 2 units are a
-//! [drift](super::drift), for a person to decide on.
+//! the available one. The first listing's count stands. A lower quantity of a later listing is
+//! overwritten, because it may be a form's default. A higher one is a [drift](super::drift), for a
+//! person to decide on.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -200,7 +201,8 @@ impl Engine {
         let is_new = if stock.is_blank() {
             units > 0 && (shown > 0 || shown == 0 && is_sold_out())
         } else {
-            units != 0 && shown > 0 && before.range.shown().is_none()
+            let disputes = units > 0 || units < 0 && self.before_0_5();
+            disputes && shown > 0 && before.range.shown().is_none()
         };
         is_new.then_some(units)
     }
@@ -234,15 +236,27 @@ impl Engine {
     }
 
     /// The next listing whose quantity is ready to become a count. A listing that shows at least
-    /// the existing count need not wait for its orders.
+    /// the existing count need not wait for its orders, unless it replaces that count.
     fn next_first_count(&self, sku: &str) -> Option<(ListingId, Listing)> {
         self.awaiting_first_count(sku).find(|(id, listing)| {
             let sources = self.data.sources_at(id, listing);
             let is_no_less = self.data.is_counted_in(sku, sources)
-                && listing.range.shown_with_drafts() >= Some(self.data.available_in(sku, sources));
+                && listing.range.shown_with_drafts() >= Some(self.data.available_in(sku, sources))
+                && !self.replaces_count(sku, listing, sources);
             !listing.range.must_read()
                 && (is_no_less || listing.discrepancy.unexplained().found().is_empty())
         })
+    }
+
+    /// Returns true if a later listing gave the count while this one waited for its orders.
+    fn replaces_count(&self, sku: &str, listing: &Listing, sources: &[String]) -> bool {
+        if self.before_0_5() {
+            return false;
+        }
+        let given = sources.iter().find_map(|at| self.data.first_count_at(sku, at));
+        given
+            .and_then(|(id, _)| self.data.listing_at(&id))
+            .is_some_and(|other| listing.velocity.since < other.velocity.since)
     }
 
     fn take_first_count(
@@ -262,16 +276,17 @@ impl Engine {
         let Some(location) = given.as_ref().map(|(at, _)| *at).or(sources.first()) else { return };
         let surplus = shown - self.data.available_in(sku, sources);
         let unsold = surplus - self.sold_elsewhere(id, listing, sources);
+        let replaces = self.replaces_count(sku, listing, sources);
         let difference = match given {
-            None => unsold,
-            Some((_, (higher, _))) if surplus < 0 => {
+            Some((_, (higher, _))) if surplus < 0 && (replaces || self.before_0_5()) => {
                 self.data.drifts_mut().put(&higher, -surplus, stamp.now);
                 surplus
             }
-            Some((_, (_, units))) => {
+            Some((_, (_, units))) if !replaces => {
                 self.data.drifts_mut().put(id, unsold.min(shown - units).max(0), stamp.now);
                 return;
             }
+            _ => unsold,
         };
         let difference = difference.max(-self.data.on_hand(sku, location));
         self.adjust_by_shop(work, id, location, difference, "first count of a new product");

@@ -61,17 +61,30 @@ fn a_new_product_is_counted_without_a_person() {
     }
 }
 
-// The higher of two quantities would sell units that one shop says are not there.
+// The 1 that a product form suggests cut the first shop's 12 to 1, also while that count still waited for its orders.
 #[test]
-fn of_two_first_counts_the_lower_holds() {
-    for story in [
-        "sync a MUG 10; sync b MUG 8",
-        "sync a MUG 10; LISTED; sync b MUG 8",
-        "sync b MUG 8; LISTED; sync a MUG 10",
-    ] {
-        let node = play(&format!("SHOPS; map MUG a b; {story}; LISTED"));
-        assert_eq!((available(&node), drifts(&node)), (8, vec![("a".into(), 2)]), "{story}");
+fn the_first_listing_gives_the_count() {
+    for (first, second) in [("a", "b"), ("b", "a")] {
+        for between in ["wait 1s", "LISTED"] {
+            for (units, drift) in [(1, vec![]), (14, vec![(second.to_string(), 2)])] {
+                let story = format!(
+                    "SHOPS; map MUG {first}; sync {first} MUG 12; {between}; map MUG a b; sync {second} MUG {units}"
+                );
+                if between == "LISTED" {
+                    assert_eq!(target(&play(&story), first), 12, "{story}");
+                }
+                let node = play(&format!("{story}; LISTED"));
+                assert_eq!(
+                    [available(&node), target(&node, "a"), target(&node, "b")],
+                    [12; 3],
+                    "{story}"
+                );
+                assert_eq!(drifts(&node), drift, "{story}");
+            }
+        }
     }
+    let node = play("SHOPS; map MUG a b; sync b MUG 8; LISTED; sync a MUG 10; LISTED");
+    assert_eq!((available(&node), drifts(&node)), (8, vec![("a".into(), 2)]));
     for between in ["wait 3h", "adjustment MUG =10 as-of=99"] {
         let story =
             format!("SHOPS; map MUG a b; sync a MUG 10; LISTED; {between}; sync b MUG 1; LISTED");
