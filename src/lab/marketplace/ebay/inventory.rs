@@ -88,7 +88,7 @@ fn offers(seller: &EbaySeller, book: &OrderBook, call: &ShopCall) -> Answer {
     let Some((index, item)) = found else {
         return error(404, 25_713, "API_INVENTORY", "This Offer is not available.");
     };
-    let offer = json!({
+    let mut offer = json!({
         "offerId": offer_id(item.listing).to_string(), "sku": sku, "marketplaceId": "EBAY_US",
         "format": "FIXED_PRICE", "availableQuantity": item.units, "status": "PUBLISHED",
         "listing": {
@@ -97,6 +97,11 @@ fn offers(seller: &EbaySeller, book: &OrderBook, call: &ShopCall) -> Answer {
             "soldQuantity": book.units_sold(index),
         },
     });
+    if book.is_blocked(index)
+        && let Some(Value::Object(listing)) = offer.get_mut("listing")
+    {
+        listing.insert("listingOnHold".into(), true.into());
+    }
     call::json(200, &json!({"total": 1, "size": 1, "limit": 100, "offers": [offer]}))
 }
 

@@ -70,7 +70,7 @@ pub(super) fn answer(
         "GetItem" => {
             book.push_log.counts.reads += 1;
             let number = text(&body, "ItemID").parse().ok();
-            number.and_then(|number| item_xml(seller, book, number, now)).ok_or(NO_ITEM)
+            number.and_then(|number| get_item(seller, book, number, now)).ok_or(NO_ITEM)
         }
         "GetSellerList" => list(seller, book, &body, now),
         "GetSellerEvents" => events(seller, book, &body, now),
@@ -215,6 +215,17 @@ fn item_xml(seller: &EbaySeller, book: &OrderBook, number: u64, now: Millis) -> 
     ))
 }
 
+fn is_on_hold(book: &OrderBook, number: u64) -> bool {
+    items_of(book, number).into_iter().flatten().any(|item| book.is_blocked(item))
+}
+
+/// `GetItem`, the only call that has `ListingOnHold`. Source: eBay's announcement "API changes for actioned listings".
+fn get_item(seller: &EbaySeller, book: &OrderBook, number: u64, now: Millis) -> Option<String> {
+    let item = item_xml(seller, book, number, now)?;
+    let flagged = "</ListingStatus><ListingOnHold>true</ListingOnHold>";
+    Some(if is_on_hold(book, number) { item.replace("</ListingStatus>", flagged) } else { item })
+}
+
 /// `GetSellerList`. Only a listing's own SKU matches `SKUArray`, not those of its variations.
 fn list(seller: &EbaySeller, book: &OrderBook, body: &str, now: Millis) -> Result<String, Fault> {
     let time = |name| text(body, name).parse().map(Timestamp::as_millisecond).map_err(|_| INVALID);
@@ -243,26 +254,43 @@ fn list(seller: &EbaySeller, book: &OrderBook, body: &str, now: Millis) -> Resul
     Ok(format!("<HasMoreItems>{has_more}</HasMoreItems><ItemArray>{page}</ItemArray>"))
 }
 
-/// `GetSellerEvents`, by the time of modification. It has no pages, and does not tell a listing's own SKU.
+/// `GetSellerEvents`, by the time of modification or of the end. It has no pages, does not tell a listing's own SKU, and masks
+/// the title of a listing on hold.
 fn events(seller: &EbaySeller, book: &OrderBook, body: &str, now: Millis) -> Result<String, Fault> {
     let time = |name| text(body, name).parse().map(Timestamp::as_millisecond);
-    let span = time("ModTimeFrom").map_err(|_| INVALID)?..=time("ModTimeTo").unwrap_or(now);
-    let modified = book.modified_since(*span.start()).into_iter();
-    let numbers: BTreeSet<u64> = modified.filter_map(|item| number_of(book, item)).collect();
-    let found = numbers.iter().filter(|number| {
-        items_of(book, **number)
-            .into_iter()
-            .flatten()
-            .all(|item| book.modified_ms(item) <= *span.end())
-    });
-    let items = found.take(EVENTS_MAX).filter_map(|number| {
-        let item = item_xml(seller, book, *number, now)?;
+    let to = time("ModTimeTo").or_else(|_| time("EndTimeTo")).unwrap_or(now);
+    let found: BTreeSet<u64> = match (time("ModTimeFrom"), time("EndTimeFrom")) {
+        (Ok(from), Err(_)) => {
+            let is_in_span = |number: &u64| {
+                items_of(book, *number)
+                    .into_iter()
+                    .flatten()
+                    .all(|item| book.modified_ms(item) <= to)
+            };
+            let modified = book.modified_since(from).into_iter();
+            let numbers: BTreeSet<u64> =
+                modified.filter_map(|item| number_of(book, item)).collect();
+            numbers.into_iter().filter(is_in_span).collect()
+        }
+        (Err(_), Ok(from)) => {
+            let all = by_end(book, now).into_iter();
+            all.filter(|number| (from..=to).contains(&ends_ms(*number, now))).collect()
+        }
+        _ => return Err(INVALID),
+    };
+    let items = found.iter().take(EVENTS_MAX).filter_map(|number| {
+        let mut item = item_xml(seller, book, *number, now)?;
+        if is_on_hold(book, *number)
+            && let Some((start, end)) = item.find("<Title>").zip(item.find("</Title>"))
+        {
+            item.replace_range(start..end, "<Title>*****************");
+        }
         let brief =
             item.split_once("<ProductListingDetails>").map(|(head, _)| format!("{head}</Item>"));
         Some(brief.unwrap_or(item))
     });
     let items: String = items.collect();
-    Ok(format!("<TimeTo>{}</TimeTo><ItemArray>{items}</ItemArray>", utc_time(*span.end())))
+    Ok(format!("<TimeTo>{}</TimeTo><ItemArray>{items}</ItemArray>", utc_time(to)))
 }
 
 /// Sets up to four rows of `InventoryStatus`, or the one `Item` of `ReviseFixedPriceItem`.

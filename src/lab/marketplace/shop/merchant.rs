@@ -34,6 +34,11 @@ impl SimulatedShop {
             .transact(|state, now| Ok(((), state.book.set_backorders(sku, are_allowed, now)?)))
     }
 
+    /// Blocks or unblocks the sales of a product. Its quantity stays.
+    pub fn set_blocked(&self, sku: &str, is_blocked: bool) -> Result<(), ShopError> {
+        self.inner.transact(|state, now| Ok(((), state.book.set_blocked(sku, is_blocked, now)?)))
+    }
+
     /// Deletes a product. Its orders stay, and their cancellation puts nothing on sale.
     pub fn delete_product(&self, sku: &str) -> Result<(), ShopError> {
         self.inner.transact(|state, now| Ok(((), state.book.delete_product(sku, now)?)))

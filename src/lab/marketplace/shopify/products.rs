@@ -89,8 +89,9 @@ pub(super) fn variant_document(index: usize, stock: &StoreStock<'_>) -> Option<V
     let (listing, product) = (stock.book.items.get(index)?.listing, stock.book.product(index)?);
     let (label, at) = (&product.label, clock::utc_time(product.changed_ms));
     let places = stock.locations.places_of(listing);
-    let levels = places.clone().map(|(location, _)| {
-        json!({"id": level_gid(listing, location), "location": {"id": gid("Location", location)}})
+    let levels = places.clone().map(|(location, item)| {
+        json!({"id": level_gid(listing, location), "location": {"id": gid("Location", location)},
+            "quantities": [{"name": "available", "quantity": stock.book.on_sale(item)}]})
     });
     let media = some(&label.picture)
         .map(|url| json!({"id": gid("MediaImage", listing), "preview": {"image": {"url": url}}}));
@@ -101,12 +102,16 @@ pub(super) fn variant_document(index: usize, stock: &StoreStock<'_>) -> Option<V
         "title": NO_OPTIONS,
         "updatedAt": at,
         "inventoryQuantity": places.map(|(_, item)| stock.book.on_sale(item)).sum::<i64>(),
+        // Only the first location fulfils online orders.
+        "sellableOnlineQuantity": if product.is_blocked { 0 } else { stock.book.on_sale(index) },
         "inventoryPolicy": if product.allows_backorders { "CONTINUE" } else { "DENY" },
         "requiresComponents": false,
         "media": media.as_slice(),
         "product": {
             "id": gid("Product", product_of(stock.book, listing)),
             "title": label.name,
+            "status": "ACTIVE",
+            "publishedAt": at,
             "updatedAt": at,
             "featuredMedia": null,
         },

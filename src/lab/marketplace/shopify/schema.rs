@@ -44,7 +44,7 @@ const SCHEMA: [(&str, &str); 35] = [
     ("BulkOperation", "id status errorCode url"),
     (
         "Product",
-        "id title updatedAt featuredMedia:Media variants(first,after):ProductVariantConnection",
+        "id title status publishedAt updatedAt featuredMedia:Media variants(first,after):ProductVariantConnection",
     ),
     ("Media", "id preview:MediaPreviewImage"),
     ("MediaPreviewImage", "image:Image"),
@@ -103,7 +103,7 @@ const SCHEMA: [(&str, &str); 35] = [
     (
         "ProductVariant",
         "id sku barcode title updatedAt inventoryQuantity inventoryPolicy requiresComponents product:Product \
-         media(first):MediaConnection inventoryItem:InventoryItem",
+         sellableOnlineQuantity media(first):MediaConnection inventoryItem:InventoryItem",
     ),
     ("Refund", "id createdAt updatedAt note refundLineItems(first,after):RefundLineItemConnection"),
     ("RefundLineItem", "id quantity restockType restocked lineItem:LineItem location:Reference"),

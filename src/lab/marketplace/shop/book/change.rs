@@ -101,7 +101,8 @@ impl OrderBook {
             let item =
                 self.items.get(*index).ok_or_else(|| ShopError::UnknownSku(index.to_string()))?;
             let wanted: i64 = taken.iter().filter(|b| b.0 == *index).map(|b| i64::from(b.1)).sum();
-            if item.units < wanted && !self.allows_backorders(*index) || *asked == 0 {
+            let is_short = item.units < wanted && !self.allows_backorders(*index);
+            if is_short || self.is_blocked(*index) || *asked == 0 {
                 let (sku, asked, shown) = (item.sku.clone(), *asked, item.units);
                 return Err(ShopError::OutOfStock { sku, asked, shown });
             }

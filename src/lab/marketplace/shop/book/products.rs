@@ -31,6 +31,7 @@ impl Label {
 
 /// The product of an item. The items of one listing at several places have equal ones.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent settings")]
 pub struct ShopProduct {
     /// Its texts.
     pub label: Label,
@@ -38,6 +39,8 @@ pub struct ShopProduct {
     pub is_tracked: bool,
     /// True if customers can buy more than it shows.
     pub allows_backorders: bool,
+    /// True if it shows its units and cannot be bought. Only Shopify and eBay report that.
+    pub is_blocked: bool,
     /// True if the shop no longer knows it. It then shows 0 units, and takes no quantity.
     pub is_deleted: bool,
     /// The time of its last change; 0 before the first. It grows with each one.
@@ -55,7 +58,7 @@ pub enum ProductEvent {
     Created,
     /// Its label changed.
     Relabelled,
-    /// Its tracking or its backorders were switched on or off, or a call has set its quantity.
+    /// Its tracking, its backorders or a block were switched on or off, or a call has set its quantity.
     Tracking,
     /// It was deleted.
     Deleted,
@@ -68,6 +71,7 @@ impl ShopProduct {
             is_tracked: !options.unmanaged.contains(&item.listing)
                 && !options.bundles.contains_key(&item.listing),
             allows_backorders: false,
+            is_blocked: false,
             is_deleted: false,
             changed_ms: 0,
             version: 0,
@@ -170,6 +174,23 @@ impl OrderBook {
         Ok(self.change_product(item, ProductEvent::Tracking, now, |_, product| {
             product.allows_backorders = are_allowed;
         }))
+    }
+
+    /// Blocks or unblocks the sales of a product.
+    pub fn set_blocked(
+        &mut self,
+        name: &str,
+        is_blocked: bool,
+        now: Millis,
+    ) -> Result<ShopChange, ShopError> {
+        let item = self.listed_item(name)?;
+        Ok(self.change_product(item, ProductEvent::Tracking, now, |_, product| {
+            product.is_blocked = is_blocked;
+        }))
+    }
+
+    pub(crate) fn is_blocked(&self, item: usize) -> bool {
+        self.product(item).is_some_and(|product| product.is_blocked)
     }
 
     /// True if the stock that an item sells may fall below 0.
