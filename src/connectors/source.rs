@@ -125,6 +125,12 @@ pub trait OrderSource: Send + Sync + 'static {
         Ok(LookupResult::Unknown)
     }
 
+    /// Listings that may be blocked although the catalogue does not mark them, by any of their ids. It takes one call at most,
+    /// so each request may cover another part of the channel.
+    async fn suspected_blocked(&self) -> Result<Vec<String>, ApiError> {
+        Ok(Vec::new())
+    }
+
     /// Returns true if a fault keeps customers from buying a listing. The seller's own choice, such as a draft, is no
     /// fault. Neither is a status that only follows the quantity.
     async fn is_blocked(&self, _id: &str) -> Result<bool, ApiError> {

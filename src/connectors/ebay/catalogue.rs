@@ -34,7 +34,7 @@ const SKU_LEN_MAX: usize = 50;
 /// An answer of `GetSellerEvents` with this many items is incomplete. The call has no pages.
 const EVENTS_MAX: usize = 3_000;
 /// The longest span of time that it should be asked for, and the shortest one that is halved.
-const EVENTS_SPAN_MS_MAX: u64 = 47 * 3_600_000;
+pub(super) const EVENTS_SPAN_MS_MAX: u64 = 47 * 3_600_000;
 const EVENTS_SPAN_MS_MIN: u64 = 60_000;
 
 /// What readings of the catalogue keep between calls. All of it can be fetched again.
@@ -45,6 +45,8 @@ pub(super) struct CatalogueCache {
     /// The offer of each SKU that has just one. It stays the same as long as its listing is active.
     offers: Mutex<BTreeMap<String, Offer>>,
     user: OnceCell<String>,
+    /// The end time up to which listings were searched for holds.
+    pub(super) searched_ms: Mutex<u64>,
 }
 
 pub(super) struct FetchedPage {
@@ -359,7 +361,7 @@ fn inventory_barcode<'a>(barcodes: &'a Barcodes, sku: &str) -> Result<Option<&'a
     }
 }
 
-fn is_sku(text: &str) -> bool {
+pub(super) fn is_sku(text: &str) -> bool {
     (1..=SKU_LEN_MAX).contains(&text.chars().count())
 }
 

@@ -52,4 +52,12 @@ impl OrderSource for EbaySource {
     async fn look_up(&self, id: &str) -> Result<LookupResult, ApiError> {
         self.0.catalogue_item(id).await
     }
+
+    async fn suspected_blocked(&self) -> Result<Vec<String>, ApiError> {
+        self.0.next_masked().await
+    }
+
+    async fn is_blocked(&self, id: &str) -> Result<bool, ApiError> {
+        self.0.is_on_hold(id).await
+    }
 }

@@ -221,6 +221,21 @@ impl Ebay {
         succeeded(self.get("GetSellerEvents", &fields.concat()).await?)
     }
 
+    /// The listings that end or renew themselves in a span of time.
+    pub(super) async fn ending(
+        &self,
+        from_ms: u64,
+        to_ms: u64,
+    ) -> Result<TradingResponse, ApiError> {
+        let fields = [
+            element("DetailLevel", "ReturnAll"),
+            element("EndTimeFrom", &rfc3339(from_ms)),
+            element("EndTimeTo", &rfc3339(to_ms)),
+            element("IncludeVariationSpecifics", "true"),
+        ];
+        succeeded(self.get("GetSellerEvents", &fields.concat()).await?)
+    }
+
     /// The active listings with these custom labels, as far as one page holds them.
     pub(super) async fn labelled(&self, labels: &[&str]) -> Result<Vec<TradingListing>, ApiError> {
         let response = self.list(ListPage::first(), labels).await?;

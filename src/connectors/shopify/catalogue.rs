@@ -72,7 +72,7 @@ impl ShopifyOrders {
             }
         };
         let is_end = download.fill().await?;
-        let (mut page, taken) = catalogue::lines(&download.part, is_end);
+        let (mut page, taken) = catalogue::lines(&download.part, is_end, self.main_location);
         if taken == 0 && !is_end {
             return Err(ApiError::Unreadable(
                 "a line of the catalogue is longer than 1 MiB".into(),
@@ -138,6 +138,14 @@ impl ShopifyOrders {
         let next = page.next.take().map(|next| format!("{list}{next}"));
         page.next = next.or_else(|| in_items.is_none().then(|| ITEMS.into()));
         Ok(ChangedProducts { is_brief: true, ..page.into() })
+    }
+
+    /// Returns true if the online store cannot sell the units of the inventory item with this number or global id.
+    pub(super) async fn is_blocked(&self, id: &str) -> Result<bool, ApiError> {
+        let number = id.rsplit('/').next().unwrap_or(id);
+        let variables = json!({ "id": format!("gid://shopify/InventoryItem/{number}") });
+        let body = self.body(catalogue::SELLABLE_QUERY, &variables).await?;
+        catalogue::is_blocked(&body, self.main_location).map_err(ApiError::Unreadable)
     }
 
     /// A variant, an inventory item or a product, by its global id.

@@ -43,6 +43,8 @@ pub struct ShopifyOrders {
     /// Most orders on one page. Lowered if the store found a query too expensive.
     page: AtomicU32,
     pub(super) has_places: HasPlaces,
+    /// The number of `api.location_id`.
+    pub(super) main_location: Option<u64>,
     /// The reason why the store does not say from which places it ships.
     unplaced: Mutex<Option<String>>,
     /// How often each order was found not routed yet.
@@ -61,6 +63,7 @@ impl ShopifyOrders {
             store: ShopifyStore::new(settings)?,
             page: AtomicU32::new(ORDERS_MAX),
             has_places: Arc::new(|| false),
+            main_location: None,
             unplaced: Mutex::default(),
             unrouted: Mutex::default(),
         })

@@ -73,6 +73,10 @@ impl OrderSource for ShopifySource {
         self.0.catalogue_item(id).await
     }
 
+    async fn is_blocked(&self, id: &str) -> Result<bool, ApiError> {
+        self.0.is_blocked(id).await
+    }
+
     async fn places(&self) -> Result<Vec<ListedPlace>, ApiError> {
         self.0.places().await
     }

@@ -90,8 +90,11 @@ static SPEC: KindSpec = KindSpec {
     }),
     examine: |request| Box::pin(connect::examine(request)),
     source: |channel, ledger| {
-        let settings = ShopifySettings::of(channel.api.as_ref()?)?;
-        Some(Box::new(ShopifySource(ShopifyOrders::new(settings).ok()?.placed(ledger.has_places))))
+        let api = channel.api.as_ref()?;
+        let mut orders = ShopifyOrders::new(ShopifySettings::of(api)?).ok()?;
+        orders.main_location =
+            api.location_id.as_deref().and_then(|id| id.rsplit('/').next()?.parse().ok());
+        Some(Box::new(ShopifySource(orders.placed(ledger.has_places))))
     },
     target: |channel| Some(Box::new(ShopifyClient::new(channel)?)),
 };

@@ -357,3 +357,52 @@ fn only_a_system_problem_blocks_a_walmart_item() {
         assert_eq!(items(body.as_bytes()).unwrap().page.inactive.len(), usize::from(is_blocked));
     }
 }
+
+// Drafts, and units that are kept for a retail location, would raise an alarm.
+#[test]
+fn a_merchants_choice_does_not_block_a_shopify_variant() {
+    let level = |id: &str| json!({"location": {"id": id}, "quantities": [{"quantity": 3}]});
+    let levels = ["gid://shopify/Location/1", "gid://shopify/Location/2"].map(level);
+    let blocked = json!({
+        "id": "gid://shopify/ProductVariant/1", "sellableOnlineQuantity": 0,
+        "inventoryPolicy": "DENY", "requiresComponents": false,
+        "product": {"id": "gid://shopify/Product/2", "status": "ACTIVE", "publishedAt": "2026-01-01T00:00:00Z"},
+        "inventoryItem": {"id": "gid://shopify/InventoryItem/3", "tracked": true, "inventoryLevels": {"nodes": levels}},
+    });
+    let is_blocked = |variant: &serde_json::Value| {
+        let body = json!({"data": {"found": {"variants": {"nodes": [variant]}}}}).to_string();
+        crate::shopify::parser::catalogue::is_blocked(body.as_bytes(), Some(1)).unwrap()
+    };
+    assert!(is_blocked(&blocked));
+    for (path, value) in [
+        ("/sellableOnlineQuantity", json!(3)),
+        ("/sellableOnlineQuantity", json!(null)),
+        ("/inventoryPolicy", json!("CONTINUE")),
+        ("/requiresComponents", json!(true)),
+        ("/product/status", json!("DRAFT")),
+        ("/product/publishedAt", json!(null)),
+        ("/inventoryItem/tracked", json!(false)),
+        ("/inventoryItem/inventoryLevels/nodes/0", level("gid://shopify/Location/3")),
+        ("/inventoryItem/inventoryLevels/nodes/1/quantities/0/quantity", json!(0)),
+    ] {
+        let mut variant = blocked.clone();
+        *variant.pointer_mut(path).unwrap() = value;
+        assert!(!is_blocked(&variant), "{path}");
+    }
+}
+
+// A hold would stay unnoticed until its listing is about to renew itself.
+#[tokio::test]
+async fn each_round_of_searches_finds_an_ebay_listing_on_hold() {
+    let (shop, channel) = untidy(ShopKind::Ebay, 18, 4).await;
+    let source = channel.source().unwrap();
+    shop.set_blocked("S3", true).unwrap();
+    for _ in 0..2 {
+        let mut found = Vec::new();
+        for _ in 0..16 {
+            found.extend(source.suspected_blocked().await.unwrap());
+        }
+        found.dedup();
+        assert_eq!(found, ["3"]);
+    }
+}

@@ -14,7 +14,7 @@ fn parsed(amount: &Value) -> Vec<Option<i64>> {
         "inventoryItem": { "id": "gid://shopify/InventoryItem/3", "tracked": true, "unitCost": { "amount": amount } },
     });
     let mut products =
-        shopify::parser::catalogue::lines(variant.to_string().as_bytes(), true).0.products;
+        shopify::parser::catalogue::lines(variant.to_string().as_bytes(), true, None).0.products;
     let records =
         json!([{ "id": 1, "write_date": "2026-01-01 00:00:00", "standard_price": amount }])
             .to_string();

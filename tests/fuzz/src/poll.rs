@@ -137,7 +137,7 @@ fn ebay(input: &[u8]) {
     twice(&body, listings, |page, _| sound::catalogue(page));
     let outlines = |body: &[u8]| {
         ebay::parser::trading::TradingResponse::parse(body)
-            .map(|of| of.outlines().collect::<Vec<_>>())
+            .map(|of| (of.outlines().collect::<Vec<_>>(), of.masked(), of.is_on_hold()))
     };
     twice(&body, outlines, |_, _| ());
     twice(&body, ebay::parser::catalogue::total, |_, _| ());
@@ -191,9 +191,10 @@ fn shopify(input: &[u8]) {
     twice(&body, shopify::parser::poll::orders, sound::page);
     twice(&body, shopify::parser::poll::order, sound::order);
     twice(&body, shopify::parser::catalogue::found, |_, _| {});
+    twice(&body, |body| shopify::parser::catalogue::is_blocked(body, Some(1)), |_, _| {});
     listings(input, shopify::parser::catalogue::changed);
     for is_end in [false, true] {
-        let (page, taken) = shopify::parser::catalogue::lines(&body, is_end);
+        let (page, taken) = shopify::parser::catalogue::lines(&body, is_end, Some(1));
         assert!(taken <= body.len());
         sound::catalogue(&page);
     }

@@ -132,3 +132,31 @@ async fn a_silent_edit_and_a_lost_order_are_found_at_every_kind() {
         seller.has(&shop.options().name, "committed", 2).await;
     }
 }
+
+// They show their targets, so they would count as verified.
+#[tokio::test]
+async fn blocked_listings_of_shopify_and_ebay_are_findings_until_they_sell() {
+    let skus = ["MUG", "CUP", "PEN"];
+    let mut ebay = shop(ShopKind::Ebay, &skus);
+    // A simulated listing's number sets its renewal. The first audit searches those of tomorrow.
+    let tomorrow = 3 * (base::clock::now_ms() / 1_000 + 86_400);
+    for item in &mut ebay.items {
+        item.listing += tomorrow;
+    }
+    ebay.ebay.seller_hub.insert(tomorrow + 1);
+    let seller = connect(vec![shop(ShopKind::Shopify, &skus), ebay], |_| {}).await;
+    stock(&seller, &skus).await;
+    let set_blocked = |is_blocked| {
+        for (index, sku) in [(0_usize, "MUG"), (1, "MUG"), (1, "CUP")] {
+            seller.shops[index].set_blocked(sku, is_blocked).unwrap();
+        }
+    };
+    set_blocked(true);
+    audit(seller.node(), &[]).await.names(&[
+        "listing_blocked shopify MUG",
+        "listing_blocked ebay MUG",
+        "listing_blocked ebay CUP",
+    ]);
+    set_blocked(false);
+    audit(seller.node(), &[]).await.verifies(2 * skus.len());
+}

@@ -35,6 +35,8 @@ pub struct Offer {
     pub item: String,
     /// False if its listing has ended.
     pub is_live: bool,
+    /// True if eBay blocks its purchases for a policy violation.
+    pub is_on_hold: bool,
     /// The units that it has ever sold.
     pub sold: Option<i64>,
 }
@@ -139,6 +141,7 @@ pub fn offers(body: &[u8]) -> Result<Vec<Offer>, String> {
     struct Listed {
         listing_id: Option<String>,
         listing_status: Option<String>,
+        listing_on_hold: Option<bool>,
         sold_quantity: Option<i64>,
     }
     let Answer { offers } = json::read(body)?;
@@ -150,6 +153,7 @@ pub fn offers(body: &[u8]) -> Result<Vec<Offer>, String> {
             id: row.offer_id.id("offerId").ok()?,
             item: item_of(&listed.listing_id?)?.into(),
             is_live: !is_ended && row.status.as_deref() != Some("UNPUBLISHED"),
+            is_on_hold: listed.listing_on_hold == Some(true),
             sold: listed.sold_quantity,
         })
     });

@@ -14,7 +14,7 @@ use types::limits::NAME_LEN_MAX;
 use super::xml::Element;
 
 /// The fields of a listing that are read. Calls select them, since a description may have 500,000 characters.
-pub const FIELDS: [&str; 15] = [
+pub const FIELDS: [&str; 13] = [
     "ItemID",
     "SKU",
     "Title",
@@ -23,9 +23,7 @@ pub const FIELDS: [&str; 15] = [
     "ListingType",
     "InventoryTrackingMethod",
     "Quantity",
-    "SellingStatus.QuantitySold",
-    "SellingStatus.ListingStatus",
-    "SellingStatus.PromotionalSaleDetails",
+    "SellingStatus",
     "ListingDetails.EndTime",
     "PictureDetails.PictureURL",
     "ProductListingDetails",
@@ -212,6 +210,24 @@ impl TradingResponse {
                 listings: ids.collect(),
                 is_draft: false,
             })
+        })
+    }
+
+    /// The ids of the articles of `GetSellerEvents` whose title is masked with asterisks.
+    #[must_use]
+    pub fn masked(&self) -> Vec<String> {
+        let titles = self.root.all("ItemArray/Item").map(|item| item.text("Title"));
+        let masked = titles
+            .zip(self.outlines())
+            .filter(|(title, _)| !title.is_empty() && title.bytes().all(|byte| byte == b'*'));
+        masked.filter_map(|(_, outline)| outline).flat_map(|outline| outline.listings).collect()
+    }
+
+    /// Returns true if the listing of `GetItem` is on hold, and has not ended.
+    #[must_use]
+    pub fn is_on_hold(&self) -> bool {
+        self.root.all("Item").any(|item| {
+            item.text("SellingStatus/ListingOnHold") == "true" && state(item) != ListingState::Ended
         })
     }
 

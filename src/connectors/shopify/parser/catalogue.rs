@@ -39,10 +39,10 @@ macro_rules! variant {
 
 /// The query of the bulk operation.
 pub const BULK_QUERY: &str = concat!(
-    "{ productVariants { edges { node { ",
+    "{ productVariants { edges { node { sellableOnlineQuantity ",
     variant!(
-        " featuredMedia { preview { image { url } } }",
-        " unitCost { amount } inventoryLevels { edges { node { id location { id } } } }"
+        " status publishedAt featuredMedia { preview { image { url } } }",
+        " unitCost { amount } inventoryLevels { edges { node { id location { id } quantities(names: [\"available\"]) { quantity } } } }"
     ),
     " media { edges { node { id preview { image { url } } } } } } } } }"
 );
@@ -63,6 +63,16 @@ const VARIANT_QUERY: &str =
 const ITEM_QUERY: &str = concat!(
     "query Item($id: ID!) { found: inventoryItem(id: $id) { variants(first: 1) { nodes { ",
     variant!(whole),
+    " } } } }"
+);
+
+/// The fields for [`is_blocked`] of the inventory item `id`. Costs up to 158 points.
+pub const SELLABLE_QUERY: &str = concat!(
+    "query Sellable($id: ID!) { found: inventoryItem(id: $id) { variants(first: 1) { nodes { sellableOnlineQuantity ",
+    variant!(
+        " status publishedAt",
+        " inventoryLevels(first: 50) { nodes { location { id } quantities(names: [\"available\"]) { quantity } } }"
+    ),
     " } } } }"
 );
 
@@ -110,6 +120,7 @@ struct Variant {
     title: Option<String>,
     updated_at: Option<String>,
     inventory_quantity: Option<i64>,
+    sellable_online_quantity: Option<i64>,
     inventory_policy: Option<String>,
     /// True for a bundle, whose quantity follows from those of its parts.
     #[serde(default)]
@@ -127,6 +138,9 @@ struct Parent {
     id: String,
     title: Option<String>,
     updated_at: Option<String>,
+    status: Option<String>,
+    /// `None` if it is not published to the online store.
+    published_at: Option<String>,
     #[serde(default, deserialize_with = "json::present")]
     featured_media: Option<Option<Value>>,
 }
@@ -181,7 +195,32 @@ pub(super) fn sells_at_zero(policy: &str) -> bool {
     policy.eq_ignore_ascii_case("continue")
 }
 
+/// The location of an inventory level.
+fn place(level: &Value) -> Option<u64> {
+    id_of("Location", level.pointer("/location/id")?.as_str()?).ok()
+}
+
 impl Variant {
+    /// Returns true if it is published with units at the channel's main location, and none can be sold online.
+    ///
+    /// A merchant may keep units for a retail location on purpose. So no location may be sold out: that could be the online one.
+    fn is_blocked(&self, main_location: Option<u64>) -> bool {
+        let levels = &self.inventory_item.inventory_levels.nodes;
+        let has_units = |level: &Value| {
+            level.pointer("/quantities/0/quantity").and_then(Value::as_i64) > Some(0)
+        };
+        let is_published =
+            self.product.status.as_deref() == Some("ACTIVE") && self.product.published_at.is_some();
+        let needs_units = self.inventory_item.tracked
+            && !self.requires_components
+            && self.inventory_policy.as_deref().map(sells_at_zero) == Some(false);
+        is_published
+            && needs_units
+            && self.sellable_online_quantity.is_some_and(|units| units <= 0)
+            && levels.iter().filter_map(place).any(|id| Some(id) == main_location)
+            && levels.iter().all(has_units)
+    }
+
     /// Adds the listing to the last product if it belongs to it, else to a new one.
     fn add_to(&self, products: &mut Vec<Product>) -> Result<(), String> {
         let (product, item) = (&self.product, &self.inventory_item);
@@ -196,8 +235,6 @@ impl Variant {
         // A part of the places would pass for all of them.
         let levels = &item.inventory_levels;
         let levels = if levels.page_info.has_next_page { [].iter() } else { levels.nodes.iter() };
-        let place =
-            |level: &Value| id_of("Location", level.pointer("/location/id")?.as_str()?).ok();
         let is_tracked = item.tracked && !self.requires_components;
         let name = name(product.title.as_deref(), self.title.as_deref());
         let barcode = self.barcode.as_deref().unwrap_or_default();
@@ -229,7 +266,7 @@ impl Variant {
 ///
 /// Unless the part is the file's end, its last variant is left for the next page, because more lines of it may follow.
 #[must_use]
-pub fn lines(part: &[u8], is_end: bool) -> (CataloguePage, usize) {
+pub fn lines(part: &[u8], is_end: bool, main_location: Option<u64>) -> (CataloguePage, usize) {
     let mut variants: Vec<Result<Variant, String>> = Vec::new();
     let (mut taken, mut last_start) = (0, 0);
     let mut is_last_complete = is_end;
@@ -270,11 +307,24 @@ pub fn lines(part: &[u8], is_end: bool) -> (CataloguePage, usize) {
     for variant in variants {
         let named = |variant: Variant| {
             let added = variant.add_to(&mut page.products);
+            if added.is_ok() && variant.is_blocked(main_location) {
+                page.inactive.push(variant.inventory_item.id.clone());
+            }
             added.map_err(|reason| format!("{}: {reason}", json::shortened(&variant.id)))
         };
         page.unreadable.extend(variant.and_then(named).err());
     }
     (page, taken)
+}
+
+/// Parses the answer to [`SELLABLE_QUERY`]. A deleted item is not blocked.
+///
+/// # Errors
+/// If the answer reports errors instead of data.
+pub fn is_blocked(body: &[u8], main_location: Option<u64>) -> Result<bool, String> {
+    let response: Value = data(body)?;
+    let Some(variant) = response.pointer("/found/variants/nodes/0") else { return Ok(false) };
+    Ok(json::shaped::<Variant>(variant)?.is_blocked(main_location))
 }
 
 /// Parses the answer to [`CHANGED_VARIANTS_QUERY`] or [`CHANGED_ITEMS_QUERY`].

@@ -1,5 +1,6 @@
 //! Counts and paces the calls of audits. Sales come first, and audits take a tenth of a channel's rate limit.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -119,6 +120,18 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
                 return Err(AuditGap::RateLimit);
             }
             sleep(super::SETTLE).await;
+        }
+    }
+
+    /// Fetches the ids of listings that may be blocked. A failure is no gap, because each audit covers only some listings.
+    pub(super) async fn suspected_blocked(&self) -> BTreeSet<String> {
+        let request = self.poller.source.suspected_blocked();
+        match through(Arc::<CallBudget>::clone(&self.budget), request).await {
+            Ok(ids) => ids.into_iter().collect(),
+            Err(error) => {
+                tracing::info!(%error, "the search for blocked listings has failed");
+                BTreeSet::new()
+            }
         }
     }
 

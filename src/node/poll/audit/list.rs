@@ -132,6 +132,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
 
     async fn read_pages(&self, run: &mut AuditRun, list: &mut ListResult) -> Result<(), AuditGap> {
         self.afford(run.occasion).await?;
+        let suspected = self.suspected_blocked().await;
         let (sender, mut pages) = unbounded_channel();
         *self.lists.lock() = Some(ListTap {
             pages: sender,
@@ -168,7 +169,9 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
                         list.listed.insert(Id::from(&item.spec.id));
                         self.check_control(state, run, list, item, *version);
                         self.check_quantity(state, run, list, item, exposures);
-                        if inactive.contains(&item.spec.id) {
+                        let mut ids = item.spec.settings.values().chain([&item.spec.id]);
+                        if inactive.contains(&item.spec.id) || ids.any(|id| suspected.contains(id))
+                        {
                             let linked = state.data().linked_listings(self.name, &item.spec);
                             list.inactive.extend(linked.into_iter().map(|(name, _)| name));
                         }
