@@ -4,7 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ring::hmac;
 use serde::Deserialize;
-use types::checkout::{Cart, CartLine, CheckoutRequest, CheckoutStep, ShopStatus};
+use types::checkout::{Cart, CartLine, CheckoutRequest, CheckoutStep, PluginVersion, ShopStatus};
 use types::limits::{MINUTE_MS, RESERVATION_TTL_MAX_MS, SECOND_MS};
 use types::order::UnpaidLine;
 
@@ -17,9 +17,23 @@ const TOLERANCE_MS: u64 = 5 * MINUTE_MS;
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "lowercase")]
 enum RequestBody {
-    Hold { at_ms: u64, order: String, hold_s: Option<u64>, lines: Vec<LineBody> },
-    Release { at_ms: u64, order: String },
-    Status { at_ms: u64, active: Option<bool>, events: Option<bool>, unchecked: Option<u64> },
+    Hold {
+        at_ms: u64,
+        order: String,
+        hold_s: Option<u64>,
+        lines: Vec<LineBody>,
+    },
+    Release {
+        at_ms: u64,
+        order: String,
+    },
+    Status {
+        at_ms: u64,
+        active: Option<bool>,
+        events: Option<bool>,
+        unchecked: Option<u64>,
+        plugin_version: Option<String>,
+    },
 }
 
 #[derive(Deserialize)]
@@ -54,11 +68,12 @@ pub fn parse(body: Verified<'_>, now_ms: u64) -> Result<CheckoutRequest, String>
         RequestBody::Release { at_ms, order } => {
             (at_ms, CheckoutStep::Release(id("order", &order)?))
         }
-        RequestBody::Status { at_ms, active, events, unchecked } => {
+        RequestBody::Status { at_ms, active, events, unchecked, plugin_version } => {
             let status = ShopStatus {
                 is_active: active.unwrap_or(true),
                 sends_events: events.unwrap_or(false),
                 unchecked: unchecked.unwrap_or(0),
+                plugin: plugin_version.as_deref().and_then(PluginVersion::parse),
             };
             (at_ms, CheckoutStep::Status(status))
         }

@@ -22,6 +22,10 @@ pub struct CheckoutDetails {
     pub status: OpenEnum<ProtectionStatus>,
     /// True if there is a plugin for its kind.
     pub has_plugin: bool,
+    /// The version that the shop's plugin last reported. Version 1.0.0 reports none.
+    pub plugin_version: Option<String>,
+    /// The version of this node's plugin, if the shop runs an older one.
+    pub plugin_update: Option<String>,
     /// The time of the shop's last request.
     pub heard_at: Option<String>,
     /// Orders that were refused before their payment.

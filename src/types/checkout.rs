@@ -2,6 +2,7 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::fmt;
 
 use primitives::Millis;
 use serde::{Deserialize, Serialize};
@@ -55,4 +56,26 @@ pub struct ShopStatus {
     pub sends_events: bool,
     /// Its running total of checkouts that proceeded without a response.
     pub unchecked: u64,
+    /// The version of its plugin. The plugin of release 0.4 reports none.
+    #[serde(with = "formats::since_5")]
+    pub plugin: Option<PluginVersion>,
+}
+
+/// The major, minor and patch number of a shop's plugin.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct PluginVersion(u32, u32, u32);
+
+impl PluginVersion {
+    /// Parses three numbers, as in `1.10.0`.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let mut numbers = text.splitn(3, '.').map(|number| number.parse::<u32>().ok());
+        Some(Self(numbers.next()??, numbers.next()??, numbers.next()??))
+    }
+}
+
+impl fmt::Display for PluginVersion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}.{}", self.0, self.1, self.2)
+    }
 }

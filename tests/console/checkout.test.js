@@ -28,7 +28,9 @@ test("a shop gets the plugin, is paired, and shows as protected", async () => {
   const headers = { "webhook-id": "1", "webhook-timestamp": seconds, "webhook-signature": `v1,${code}` };
   assert.equal((await fetch(urls[0], { method: "POST", headers, body })).status, 200);
   await sees(page, "checkout protected");
+  await sees(page, "of the plugin is available");
   await page.goto("channels");
+  await sees(page, "plugin update available");
   await sees(page, "checkout protected");
   await sees(page, "without a stock check");
 });

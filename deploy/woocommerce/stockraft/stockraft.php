@@ -11,7 +11,6 @@
  * License:              Apache-2.0
  * License URI:          https://www.apache.org/licenses/LICENSE-2.0
  * Text Domain:          stockraft
- * Update URI:           false
  *
  * @package Stockraft
  */

@@ -15,7 +15,7 @@ use connectors::kind::CheckoutSupport;
 use connectors::settings::canonical_url;
 use hyper::{Method, Request, StatusCode, Uri};
 use serde_json::json;
-use state::sync::checkout::CheckoutVerdict;
+use state::sync::checkout::{CheckoutStep, CheckoutVerdict};
 use state::{Command, Data, Reply};
 
 use super::{WebhookResponse, WebhookServer, refuse, retry_later, signed};
@@ -99,7 +99,7 @@ impl WebhookServer {
         channel: &ChannelConfig,
         body: Verified<'_>,
     ) -> Result<WebhookResponse, WebhookResponse> {
-        let request = channels::checkout::parse(body, clock::machine_ms())
+        let mut request = channels::checkout::parse(body, clock::machine_ms())
             .map_err(|reason| refuse(StatusCode::BAD_REQUEST, &reason))?;
         // The shop needs its time for another region.
         if !self.cluster.status().reaches_leader() {
@@ -108,6 +108,11 @@ impl WebhookServer {
         self.lull.wait().await;
         if self.cluster.read_state(|state| state.is_copy()) {
             return Err(retry_later("this cluster is a copy that is not activated"));
+        }
+        if let CheckoutStep::Status(status) = &mut request.step
+            && self.cluster.read_state(|state| state.before_0_5())
+        {
+            status.plugin = None;
         }
         let command = Command::Checkout { channel: channel.name.clone(), request };
         let reply = self.cluster.propose(&command, PROPOSE_TIMEOUT).await;
@@ -125,7 +130,9 @@ impl WebhookServer {
             Ok(Reply::Done) => {
                 let urls =
                     self.cluster.read_state(|state| urls(&self.config, state.data(), channel));
-                json!({ "result": "noted", "urls": urls })
+                let keys: Vec<_> =
+                    channel.orders.iter().flat_map(|orders| &orders.original_keys).collect();
+                json!({ "result": "noted", "urls": urls, "original_keys": keys })
             }
             _ => return Err(retry_later("the cluster did not accept the request")),
         };

@@ -239,7 +239,7 @@ fn a_flood_is_bounded_and_leaves_nothing() {
 fn sales_without_a_check_are_noticed() {
     let mut shops = Shops::new("stocked MUG 5 a b");
     let status = |is_active, unchecked| {
-        CheckoutStep::Status(ShopStatus { is_active, sends_events: true, unchecked })
+        CheckoutStep::Status(ShopStatus { is_active, sends_events: true, unchecked, plugin: None })
     };
     for (at, total) in [(1, 2), (2, 3), (1, 2), (3, 3), (4, 1)] {
         shops.send("a", START + at, status(true, total));

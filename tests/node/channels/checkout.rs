@@ -183,6 +183,41 @@ async fn only_the_paired_shop_holds_units() {
     );
 }
 
+// WordPress announces no update of an uploaded plugin, so a shop would keep an old one unnoticed.
+#[tokio::test]
+async fn only_an_older_plugin_is_offered_the_update() {
+    const PATH: &str = "/v1/channels/woo/checkout";
+    const CONFIG: &str = r#"
+[[channel]]
+name = "woo"
+kind = "woocommerce"
+secrets = ["woo-0123456789abcdef"]
+orders = { original_keys = ["_imported"] }
+"#;
+    let cluster = Cluster::start(1, |node| node.more = CONFIG.into()).await;
+    let node = &cluster.nodes[0];
+    let woo = until("the pairing", async || PairedCheckout::pair(node, "woo").await.ok()).await;
+    assert!(node.get(PATH).await["plugin_update"].is_null());
+    assert_eq!(woo.ask(node, &status(0)).await.unwrap()["original_keys"], json!(["_imported"]));
+    let newest = until("the offer", async || {
+        node.get(PATH).await["plugin_update"].as_str().map(String::from)
+    })
+    .await;
+    for (version, is_valid, is_offered) in [
+        (newest.as_str(), true, false),
+        ("0.99.0", true, true),
+        ("10.0.0", true, false),
+        ("10.0.0.1", false, true),
+    ] {
+        let mut request = status(0);
+        request["plugin_version"] = json!(version);
+        woo.ask(node, &request).await.unwrap();
+        let details = node.get(PATH).await;
+        assert_eq!(details["plugin_version"].as_str(), is_valid.then_some(version));
+        assert_eq!(details["plugin_update"].is_string(), is_offered, "{version}");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_plugin_passes_its_own_tests() {
     if !testkit::skip::lacks(&["phpunit"]) {
@@ -209,7 +244,9 @@ async fn the_plugin_is_whole_and_only_an_admin_pairs_it() {
     save("woocommerce").await.unwrap();
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy/woocommerce");
     let mut zip = zip::ZipArchive::new(fs::File::open(&file).unwrap()).unwrap();
-    let expected = files(&root.join("stockraft"));
+    let mut expected = files(&root.join("stockraft"));
+    let main = expected.get_mut(&root.join("stockraft/stockraft.php")).unwrap();
+    main.insert_str(main.find(" * Version:").unwrap(), " * Update URI: false\n");
     for (path, text) in &expected {
         let name = path.strip_prefix(&root).unwrap().to_str().unwrap();
         assert_eq!(io::read_to_string(zip.by_name(name).expect(name)).unwrap(), *text);

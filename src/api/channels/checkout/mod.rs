@@ -29,9 +29,13 @@ pub(super) fn details(data: &Data, name: &str) -> Option<CheckoutDetails> {
         _ if definition.shadow => ProtectionStatus::Watching,
         _ => ProtectionStatus::Protected,
     };
+    let has_plugin = support == CheckoutSupport::Plugin;
+    let update = plugin::version().filter(|own| has_plugin && data.has_plugin_before(name, *own));
     Some(CheckoutDetails {
         status: status.into(),
-        has_plugin: support == CheckoutSupport::Plugin,
+        has_plugin,
+        plugin_version: protection.plugin().map(|version| version.to_string()),
+        plugin_update: update.map(|version| version.to_string()),
         heard_at: protection.last_seen_at.map(rfc3339),
         oversells_prevented: protection.prevented,
         unchecked: protection.unchecked(now).map_or(0, |(count, _)| count),

@@ -5,6 +5,7 @@ use std::io::{self, Cursor, Write as _};
 use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use hyper::header::CONTENT_TYPE;
+use state::sync::checkout::PluginVersion;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
@@ -30,11 +31,25 @@ const FILES: &[(&str, &str)] = embedded![
     "includes/class-settings.php"
 ];
 
+/// The start of the version's line in the plugin's header.
+const VERSION_LINE: &str = " * Version:";
+
+/// Stops `WordPress` from replacing the plugin with any of the same name in its public directory. That directory refuses
+/// the line, so only the zip has it.
+const NO_UPDATES_LINE: &str = " * Update URI: false\n";
+
+/// The version in the plugin's header.
+pub(super) fn version() -> Option<PluginVersion> {
+    let mut lines = FILES.iter().flat_map(|(_, text)| text.lines());
+    PluginVersion::parse(lines.find_map(|line| line.strip_prefix(VERSION_LINE))?.trim())
+}
+
 fn archive() -> io::Result<Vec<u8>> {
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
+    let header = format!("{NO_UPDATES_LINE}{VERSION_LINE}");
     for (name, text) in FILES {
         zip.start_file(format!("stockraft/{name}"), SimpleFileOptions::default())?;
-        zip.write_all(text.as_bytes())?;
+        zip.write_all(text.replace(VERSION_LINE, &header).as_bytes())?;
     }
     Ok(zip.finish()?.into_inner())
 }

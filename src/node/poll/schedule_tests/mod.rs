@@ -95,7 +95,8 @@ impl World {
     async fn calls_with_events(&self, minutes: usize) -> usize {
         let mut calls = 0;
         for _ in 0..minutes {
-            let status = ShopStatus { is_active: true, sends_events: true, unchecked: 0 };
+            let status =
+                ShopStatus { is_active: true, sends_events: true, unchecked: 0, plugin: None };
             let request =
                 CheckoutRequest { at: self.cluster.now(), step: CheckoutStep::Status(status) };
             self.cluster.apply(Command::Checkout { channel: "shop".into(), request });

@@ -22,7 +22,9 @@ use crate::{Data, Millis, Reply};
 
 pub use protection::CheckoutProtection;
 pub use stored::sync::checkout::{Checkout, CheckoutVerdict, LackingListing};
-pub use types::checkout::{Cart, CartLine, CheckoutRequest, CheckoutStep, ShopStatus};
+pub use types::checkout::{
+    Cart, CartLine, CheckoutRequest, CheckoutStep, PluginVersion, ShopStatus,
+};
 
 /// A shop may save an order as unpaid for so long after its checkout has failed.
 const CLEANUP_MS: Millis = MINUTE_MS;

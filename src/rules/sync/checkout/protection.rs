@@ -1,5 +1,6 @@
 //! Looks up a channel's checkout protection: whether its shop requests a hold before each sale.
 
+use super::PluginVersion;
 use crate::Data;
 
 pub use stored::sync::checkout::protection::CheckoutProtection;
@@ -10,5 +11,13 @@ impl Data {
     #[must_use]
     pub fn protection(&self, channel: &str) -> CheckoutProtection {
         self.connections.watches.get(channel).map(|watch| watch.checkout).unwrap_or_default()
+    }
+
+    /// Returns true if a shop is paired, and has reported neither this version of its plugin nor a later one. Versions
+    /// are unknown before the switch to 0.5.
+    #[must_use]
+    pub fn has_plugin_before(&self, channel: &str, version: PluginVersion) -> bool {
+        let protection = self.protection(channel);
+        !self.before_0_5() && protection.is_active && protection.plugin() < Some(version)
     }
 }

@@ -1,7 +1,7 @@
 //! Checkout protection: the heartbeat and counters of a shop that requests a hold before each sale.
 
 use serde::{Deserialize, Serialize};
-use types::checkout::ShopStatus;
+use types::checkout::{PluginVersion, ShopStatus};
 
 use crate::Millis;
 use crate::limits::{DAY_MS, MINUTE_MS};
@@ -84,6 +84,12 @@ impl CheckoutProtection {
         self.is_active
             && !self.is_silent(now)
             && self.status.is_some_and(|(_, status)| status.sends_events)
+    }
+
+    /// The plugin's version in the shop's newest status.
+    #[must_use]
+    pub fn plugin(&self) -> Option<PluginVersion> {
+        self.status.and_then(|(_, status)| status.plugin)
     }
 
     /// The number of recent checkouts that proceeded without a response, and the time of their last report.
