@@ -140,12 +140,21 @@ pub struct OrderTraits {
     /// True if the shop says that it has put the cancelled or returned units back on sale.
     #[serde(with = "formats::since_4")]
     pub is_restocked: bool,
+    /// The units that wholly cancelled lines once had, by line id, if the channel still reports them.
+    #[serde(with = "formats::since_5")]
+    pub cancelled: Vec<(String, i64)>,
     /// The ids of the open lines for which the shop reports no deduction from its own stock.
     #[serde(with = "formats::since_5")]
     pub undeducted: Vec<String>,
 }
 
 impl OrderTraits {
+    /// The units that a wholly cancelled line once had.
+    #[must_use]
+    pub fn cancelled_units(&self, line: &str) -> Option<i64> {
+        self.cancelled.iter().find(|(id, _)| id == line).map(|(_, units)| *units)
+    }
+
     /// The traits as an image holds them: `None` if they say nothing.
     #[must_use]
     pub fn boxed(self) -> Option<Box<Self>> {

@@ -19,6 +19,8 @@ use crate::replica::cluster_view::ClusterView;
 const FETCH_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// Calls that counts leave to sales. They also leave half of the rest.
 const RESERVED_CALLS: u32 = 4;
+/// A push of at most this quantity needs a count at once, because it may have overwritten a purchase of the last units.
+const SCARCE_UNITS_MAX: i64 = 5;
 
 /// A listing whose count takes a call.
 struct CountRequest {
@@ -51,9 +53,10 @@ impl<A: ClusterView> Pusher<A> {
                 _ => continue,
             };
             let task = self.listing_task(&outcome.sku, 0);
+            let is_scarce_push = listing.push.in_flight().is_some() && shown <= SCARCE_UNITS_MAX;
             if let Some(total) = self.client.sold(&task.place) {
                 counts.push(task.became(Settled::Sold(total)));
-            } else if listing.needs_sold_count(read) {
+            } else if is_scarce_push || listing.needs_sold_count(read) {
                 requests.push(CountRequest { task, shown });
             }
         }

@@ -115,11 +115,10 @@ impl Engine {
                 self.record_restocked(cause.channel, line, known.complete_version);
             }
             if unbooked > 0 && !is_before && !is_pending {
-                // The channel took these units off sale, and may have put them back.
-                for units in [-unbooked, unbooked] {
-                    let booking = context.movement(id, line, MovementKind::Adjustment, units);
-                    self.add_unrecorded(work, &NewMovement { occurred: Some(version), ..booking });
-                }
+                let booking = context.movement(id, line, MovementKind::Adjustment, unbooked);
+                let movement = NewMovement { occurred: Some(version), ..booking };
+                let size = traits.and_then(|traits| traits.cancelled_units(&image.id));
+                self.add_unrecorded_sale(work, movement, if is_new { size } else { None });
             }
         }
         if let Some(traits) = traits {

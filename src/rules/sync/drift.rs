@@ -40,6 +40,26 @@ impl Engine {
         channel.and_then(|channel| self.late_by(channel)).map_or(CLOCKS_APART_MS, |wait| wait / 2)
     }
 
+    /// Adds leeway for units that the channel took off sale, and may have put back. `size` is their
+    /// exact number, if a new order reports it.
+    pub(crate) fn add_unrecorded_sale(
+        &mut self,
+        work: &mut Work,
+        mut movement: NewMovement<'_>,
+        size: Option<i64>,
+    ) {
+        for units in [-movement.quantity, movement.quantity] {
+            movement.quantity = units;
+            self.add_unrecorded(work, &movement);
+        }
+        if let Some((channel, size)) = movement.channel.zip(size)
+            && let [id] =
+                &self.meant(channel, movement.sku, movement.location, movement.listing)[..]
+        {
+            self.change_listing(id, |listing| listing.count_listed(size));
+        }
+    }
+
     /// Adds leeway for a movement that the channel may have made and the ledger never records.
     /// `movement` has the most units that the channel put on sale; below zero, took off sale.
     pub(crate) fn add_unrecorded(&mut self, work: &mut Work, movement: &NewMovement<'_>) {

@@ -12,6 +12,7 @@ use state::listing::ListingId;
 use state::listing::WaitReason::{self, OrdersUnread, PollAwaited, PossibleSale, ReportedSale};
 use state::machine::restore::RestorePlan;
 use state::notices::attention::AttentionEvent;
+use state::order::OrderTraits;
 use state::sync::drift::{Drift, DriftEdits, Drifts};
 use state::sync::edits::EditMode::{self, Accept, Ask, Overwrite};
 use state::{Millis, State};
@@ -431,4 +432,46 @@ fn a_stalled_removal_waits_for_a_person() {
     shops.node.apply(Command::RemoveChannel { channel: "a".into(), abandon: true });
     shops.node.apply(Command::Tick);
     assert!(!shops.node.state.data().channels.contains_key("a"));
+}
+
+// The cancelled order would pass for that of any waiting purchase of up to 5 units.
+#[test]
+fn an_order_that_arrives_cancelled_frees_only_its_own_purchase() {
+    for (unpaid, restocks) in [(1, true), (0, false)] {
+        let mut shops = Shops::new("ebay", Overwrite, Mode::Shared);
+        shops.sell(2);
+        if unpaid > 0 {
+            shops.sell(unpaid);
+        }
+        shops.poll_after_a_week();
+        let cancel = OrderChange::Cancel { restocks };
+        let mut order = shops.stores[0].change(0, cancel, shops.node.now).unwrap();
+        if let Fact::Image { lines, traits, .. } = &mut order {
+            let cancelled = vec![(lines[0].id.clone(), 2)];
+            *traits = OrderTraits { cancelled, ..OrderTraits::default() }.boxed();
+        }
+        shops.node.deliver("a", vec![order]);
+        shops.end_poll("a");
+        shops.poll_after_a_week();
+        assert_eq!(shops.shown(), [STOCK - unpaid; 2]);
+    }
+}
+
+// The purchase falls between the push's reading and its write, so no reading lacks its unit.
+#[test]
+fn the_count_of_sales_finds_a_purchase_that_a_push_overwrote() {
+    for is_counted_at_once in [true, false] {
+        let mut shops = Shops::new("ebay", Overwrite, Mode::Shared);
+        shops.receive(10);
+        shops.sell(1);
+        shops.stores[0].set(SKU, STOCK);
+        shops.reports_sold = is_counted_at_once;
+        assert!(shops.step(0));
+        shops.reports_sold = true;
+        shops.poll_after_a_week();
+        assert_eq!((shops.shown(), shops.waiting()), ([29; 2], vec![(1, ReportedSale)]));
+        shops.deliver_orders();
+        shops.poll_after_a_week();
+        assert_eq!((shops.shown(), shops.waiting()), ([29; 2], vec![]));
+    }
 }

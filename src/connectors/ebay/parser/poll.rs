@@ -7,7 +7,7 @@ use channels::{ParseResult, reasons, time};
 use serde::Deserialize;
 use serde_json::Value;
 use types::fact::Fact;
-use types::order::LineImage;
+use types::order::{LineImage, OrderTraits};
 
 use super::trading::{Specific, article_id};
 
@@ -111,8 +111,11 @@ fn interpret(order: &Value) -> Result<ParseResult, String> {
     let lines =
         lines.filter_map(|line| odd.take(&line.id.text(), line.image(is_void(line)))).collect();
     let id = order.id.id("orderId")?;
-    let image =
-        Fact::Image { order: id.clone(), version, whole: odd.is_empty(), lines, traits: None };
+    let voided = order.lines.iter().filter(|line| is_void(line));
+    let sizes =
+        voided.filter_map(|line| line.image(false).ok()).map(|line| (line.id, line.quantity));
+    let traits = OrderTraits { cancelled: sizes.collect(), ..OrderTraits::default() }.boxed();
+    let image = Fact::Image { order: id.clone(), version, whole: odd.is_empty(), lines, traits };
     let reason = cancelled.and_then(|cancel| cancel.reason(&id, version, &order.lines));
     Ok(reasons::append(odd.add_to(&id, Ok(ParseResult::Facts(vec![image])))?, reason))
 }

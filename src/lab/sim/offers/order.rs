@@ -117,13 +117,18 @@ impl StorefrontOrder {
             number: original.number.clone(),
             source: original.source.as_str().into(),
         });
+        let cancelled = if self.is_cancelled { vec![("1".into(), self.units)] } else { Vec::new() };
         Fact::Image {
             order: self.id.to_string(),
             version: self.changed,
             whole: true,
             lines: vec![line],
-            traits: OrderTraits { originals: originals.collect(), ..OrderTraits::default() }
-                .boxed(),
+            traits: OrderTraits {
+                originals: originals.collect(),
+                cancelled,
+                ..OrderTraits::default()
+            }
+            .boxed(),
         }
     }
 

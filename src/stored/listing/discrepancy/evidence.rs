@@ -81,12 +81,6 @@ impl Listing {
         Some(if is_cancelled { reason.min(WaitReason::PollAwaited) } else { reason })
     }
 
-    /// Returns true if orders that were cancelled before they arrived account for all purchases.
-    pub(super) fn has_cancelled_purchases(&self) -> bool {
-        let units = self.discrepancy.unexplained.purchased();
-        units > 0 && units <= self.discrepancy.leeway.taken_by_orders()
-    }
-
     /// Ends the differences found up to `through`, because the channel has listed all orders up to
     /// that time. Returns the sum of the possible edits, or `None` if no difference ended.
     pub fn end_listed(&mut self, through: Millis) -> Option<Edit> {

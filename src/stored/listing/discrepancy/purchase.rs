@@ -6,6 +6,8 @@
 //!
 //! The channel does not report a cancelled purchase, so a rise of the quantity ends one: it counts
 //! as *relisted*. If a paid order's cancellation then explains that rise, the purchase waits again.
+//!
+//! A push can overwrite a purchase. No reading lacks its units then, and only the total shows it.
 
 use serde::{Deserialize, Serialize};
 
@@ -33,13 +35,19 @@ pub struct SoldCount {
     relisted: i64,
     /// The deadline for an order to explain that rise.
     relisted_until: Millis,
+    /// The rise of `total` beyond all listed orders, cancelled or not. No more units can be unpaid.
+    unlisted: i64,
+    /// True if `total` may lack a sale that an order or a reading has shown.
+    is_behind: bool,
+    /// The time of `total`.
+    counted_at: Millis,
 }
 
 impl Listing {
     /// Returns true if a reading of `quantity` needs the total: as a baseline, or because units may be sold.
     #[must_use]
     pub fn needs_sold_count(&self, quantity: i64) -> bool {
-        self.discrepancy.sold_count.is_none_or(|count| count.ordered > 0)
+        self.discrepancy.sold_count.is_none_or(|count| count.ordered > 0 || count.is_behind)
             || self.range.shown() != Some(quantity)
             || !self.range.open().is_empty()
             || self.range.unanswered().is_some()
@@ -51,8 +59,34 @@ impl Listing {
         reported.map(|found| -found.units).sum()
     }
 
+    /// Returns true if orders that were cancelled before they arrived may account for all purchases.
+    fn may_have_cancelled_purchases(&self) -> bool {
+        let units = self.discrepancy.unexplained.purchased();
+        units > 0 && units <= self.discrepancy.leeway.taken_by_orders()
+    }
+
+    /// Returns true if such orders account for all purchases, because the total includes no other sale.
+    pub(super) fn has_cancelled_purchases(&self) -> bool {
+        self.discrepancy.sold_count.is_some_and(|count| !count.is_behind && count.unlisted <= 0)
+            && self.may_have_cancelled_purchases()
+    }
+
+    /// Counts the `sold` units of a listed order, which may have arrived cancelled.
+    pub fn count_listed(&mut self, sold: i64) {
+        if sold > 0
+            && let Some(count) = &mut self.discrepancy.sold_count
+        {
+            count.unlisted = count.unlisted.saturating_sub(sold).max(-LEVEL_MAX);
+            count.is_behind = true;
+            if self.discrepancy.leeway.taken_by_orders() > 0 {
+                self.range.require_reading();
+            }
+        }
+    }
+
     /// Counts the `sold` units of an order. Call it before the order explains missing units.
     pub(crate) fn count_ordered(&mut self, sold: i64) {
+        self.count_listed(sold);
         let reported = self.reported_purchases();
         let uncounted = (sold - reported).max(0);
         if uncounted > 0 && self.discrepancy.unexplained.purchased() > reported {
@@ -75,7 +109,7 @@ impl Listing {
     fn record_relisted(&mut self, before: &Self, timeout_ms: Millis, now: Millis) {
         let ended = before.reported_purchases() - self.reported_purchases();
         let Some(count) = &mut self.discrepancy.sold_count else { return };
-        if ended > 0 && !before.has_cancelled_purchases() {
+        if ended > 0 && !before.may_have_cancelled_purchases() {
             let earlier = if now < count.relisted_until { count.relisted } else { 0 };
             count.relisted = (earlier + ended).min(LEVEL_MAX);
             count.relisted_until = now + timeout_ms;
@@ -103,14 +137,25 @@ impl Listing {
     }
 
     /// Stores a total, and returns its rise beyond the orders. `None` if the count begins or restarts.
-    fn advance_sold_count(&mut self, before: &Self, total: i64) -> Option<i64> {
+    fn advance_sold_count(&mut self, before: &Self, total: i64, now: Millis) -> Option<i64> {
         let last = self.discrepancy.sold_count.filter(|last| last.total <= total);
         let unlisted = last.map(|last| total - last.total - last.ordered);
         // Only an order that arrived after the request can be newer than the total.
         let ordered = (-unlisted.unwrap_or(0)).min(before.range.since_request().sold).max(0);
         let count = self.discrepancy.sold_count.get_or_insert_default();
-        (count.total, count.ordered) = (total, ordered);
+        (count.total, count.ordered, count.counted_at) = (total, ordered, now);
+        count.is_behind &= self.range.must_read() || before.range.since_request().sold > 0;
+        let min = if count.is_behind { -LEVEL_MAX } else { 0 };
+        count.unlisted =
+            last.map_or(0, |last| last.unlisted + total - last.total).clamp(min, LEVEL_MAX);
         unlisted
+    }
+
+    /// Returns true if a push may have overwritten a purchase that the stored total lacks.
+    fn was_pushed_since_count(&self) -> bool {
+        let counted_at = self.discrepancy.sold_count.map_or(0, |count| count.counted_at);
+        self.push.in_flight().is_some()
+            || self.push.confirmed().is_some_and(|(_, at)| counted_at <= at)
     }
 
     /// Marks the purchases among the units that a reading has just found missing. `before` is the
@@ -128,7 +173,7 @@ impl Listing {
             self.discrepancy.sold_count.take_if(|count| count.ordered > 0);
         }
         let unlisted =
-            total.and_then(|total| self.advance_sold_count(before, total.clamp(0, LEVEL_MAX)));
+            total.and_then(|total| self.advance_sold_count(before, total.clamp(0, LEVEL_MAX), now));
         let lowered = |listing: &Self| -> i64 {
             listing.discrepancy.unexplained.edits().map(|found| (-found.units).max(0)).sum()
         };
@@ -139,14 +184,30 @@ impl Listing {
             Some(units) => (Purchase::Reported, units.min(gone)),
             None => (Purchase::Possible, lowered(self) - lowered(before)),
         };
-        if units > 0 && !self.discrepancy.uncounted {
-            self.discrepancy.unexplained.mark_purchase(Difference {
-                units: -units,
-                since: now,
-                until: now + terms.timeout_ms,
-                purchase: Some(purchase),
-                ..Difference::default()
-            });
+        if self.discrepancy.uncounted {
+            return;
+        }
+        let found = Difference {
+            units: -units,
+            since: now,
+            until: now + terms.timeout_ms,
+            purchase: Some(purchase),
+            ..Difference::default()
+        };
+        if units > 0 {
+            self.discrepancy.unexplained.mark_purchase(found);
+        }
+        let purchased = self.discrepancy.unexplained.purchased();
+        let Some(count) = &mut self.discrepancy.sold_count else { return };
+        match (total, unlisted) {
+            (None, _) => count.is_behind |= units > 0,
+            (Some(_), None) => count.unlisted = purchased,
+            (Some(_), Some(rise)) => {
+                let overwritten = (rise - units.max(0)).min(count.unlisted - purchased);
+                if overwritten > 0 && before.was_pushed_since_count() {
+                    self.discrepancy.unexplained.add(Difference { units: -overwritten, ..found });
+                }
+            }
         }
     }
 }

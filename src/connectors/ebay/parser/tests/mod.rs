@@ -315,7 +315,7 @@ proptest! {
             let omitted = of_page.pop_if(|fact| matches!(fact, Fact::ReasonOmitted { .. }));
             prop_assert_eq!(omitted.is_some(), CANCELLED[state.1] == "CANCELED");
             prop_assert_eq!(&facts(said(&rendered(&state, second, true))), &of_page);
-            let [Fact::Image { order, version, whole: true, lines, .. }] = &of_page[..] else {
+            let [Fact::Image { order, version, whole: true, lines, traits }] = &of_page[..] else {
                 panic!("{of_page:?}")
             };
             let reload = Fact::Reload { order: order.clone(), version: *version };
@@ -325,6 +325,8 @@ proptest! {
             for ((n, line), shipped) in (1..).zip(lines).zip(state.0) {
                 let void = void || PAID[state.2] == "FULLY_REFUNDED" && SHIPPED[shipped] == "NOT_STARTED";
                 prop_assert_eq!(line.quantity, if void { 0 } else { n });
+                let size = (line.id.clone(), n);
+                prop_assert_eq!(traits.as_ref().is_some_and(|traits| traits.cancelled.contains(&size)), void);
             }
         }
     }
