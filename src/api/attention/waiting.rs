@@ -28,18 +28,29 @@ pub(super) fn list(
     if data.is_on_trial(channel) {
         return;
     }
-    let mut overdue = BTreeMap::<(bool, Id), (i64, Millis)>::new();
+    let mut overdue = BTreeMap::<(WaitReason, Id), (i64, Millis)>::new();
     for WaitingUnits { listing, units, since, reason } in waiting.take(EXAMINED_MAX) {
-        let is_purchase = matches!(reason, WaitReason::PossibleSale | WaitReason::ReportedSale);
-        let patience_ms = if is_purchase { PAYMENT_PATIENCE_MS } else { POLL_PATIENCE_MS };
+        let (group, patience_ms) = match reason {
+            WaitReason::OrdersUnread | WaitReason::PollAwaited => {
+                (WaitReason::PollAwaited, POLL_PATIENCE_MS)
+            }
+            WaitReason::PossibleSale | WaitReason::ReportedSale => {
+                (WaitReason::ReportedSale, PAYMENT_PATIENCE_MS)
+            }
+            WaitReason::Transferred => (reason, 0),
+        };
         if since + patience_ms <= found.now {
-            let (sum, first) = overdue.entry((is_purchase, listing.sku)).or_insert((0, since));
+            let (sum, first) = overdue.entry((group, listing.sku)).or_insert((0, since));
             *sum += units;
             *first = since.min(*first);
         }
     }
-    for ((is_purchase, sku), (units, since)) in overdue {
-        let make = if is_purchase { Condition::purchase_unpaid } else { Condition::units_waiting };
+    for ((group, sku), (units, since)) in overdue {
+        let make = match group {
+            WaitReason::OrdersUnread | WaitReason::PollAwaited => Condition::units_waiting,
+            WaitReason::PossibleSale | WaitReason::ReportedSale => Condition::purchase_unpaid,
+            WaitReason::Transferred => Condition::transfer_unrecorded,
+        };
         found.add(make(channel, product(data, &sku), units).sku(&sku).since(since));
     }
 }
@@ -96,6 +107,12 @@ mod tests {
             list(&mut found, &data, "shop", std::iter::once(waiting));
             assert_eq!(found.into_list().total, expected);
         }
+    }
+
+    // Only a person can end this wait.
+    #[test]
+    fn a_transfer_is_an_alert_at_once() {
+        assert_eq!(alerts(&[WaitReason::Transferred], 0, None), "transfer_unrecorded +0");
     }
 
     // Buyers pay late every day.

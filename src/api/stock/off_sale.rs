@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use state::listing::{Difference, WaitReason};
-use state::{Data, State};
+use state::{Data, Millis, State};
 
 use base::clock::rfc3339;
 use model::off_sale::{OffSaleReason, OffSaleUnits};
@@ -23,27 +23,41 @@ fn entry(sku: &str, channel: Option<&str>, units: i64, reason: OffSaleReason) ->
     }
 }
 
-/// The missing units among some differences, oldest first. A release frees all up to a time, so none is left out.
-fn missing(sku: &str, channel: &str, mut found: Vec<Difference>) -> Vec<OffSaleUnits> {
-    found.retain(|gone| gone.units < 0);
-    found.sort_by_key(|gone| gone.since);
-    let describe = |gone: &Difference| {
+/// Units of one listing that wait for one reason.
+struct Wait {
+    units: i64,
+    since: Millis,
+    reason: OffSaleReason,
+}
+
+/// The missing units among some differences.
+fn missing(found: &[Difference]) -> impl Iterator<Item = Wait> {
+    found.iter().filter(|gone| gone.units < 0).map(|gone| {
         let reason = match gone.wait_reason() {
             None => OffSaleReason::OrderAwaited,
             Some(WaitReason::OrdersUnread) => OffSaleReason::OrdersUnread,
             Some(WaitReason::PollAwaited) => OffSaleReason::PollAwaited,
             Some(WaitReason::PossibleSale) => OffSaleReason::PossibleSale,
             Some(WaitReason::ReportedSale) => OffSaleReason::ReportedSale,
+            Some(WaitReason::Transferred) => OffSaleReason::Transferred,
         };
+        Wait { units: -gone.units, since: gone.since, reason }
+    })
+}
+
+/// The entries of some waits, oldest first. A release frees all up to a time, so none is left out.
+fn entries(sku: &str, channel: &str, mut waits: Vec<Wait>) -> Vec<OffSaleUnits> {
+    waits.sort_by_key(|wait| wait.since);
+    let describe = |wait: &Wait| {
         let freed: i64 =
-            found.iter().filter(|other| other.since <= gone.since).map(|other| -other.units).sum();
+            waits.iter().filter(|other| other.since <= wait.since).map(|other| other.units).sum();
         OffSaleUnits {
-            since: Some(rfc3339(gone.since)),
-            releasable: (reason != OffSaleReason::OrderAwaited).then_some(freed),
-            ..entry(sku, Some(channel), -gone.units, reason)
+            since: Some(rfc3339(wait.since)),
+            releasable: (wait.reason != OffSaleReason::OrderAwaited).then_some(freed),
+            ..entry(sku, Some(channel), wait.units, wait.reason)
         }
     };
-    found.iter().map(describe).collect()
+    waits.iter().map(describe).collect()
 }
 
 /// The missing units and drafts of all listings of a SKU on a channel.
@@ -53,15 +67,14 @@ pub(crate) fn of_listings(data: &Data, channel: &str, sku: &str) -> Vec<OffSaleU
     {
         return Vec::new();
     }
-    let (mut found, mut drafts) = (Vec::new(), 0);
+    let mut waits = Vec::new();
     for (_, packed) in data.listed_on(channel, sku) {
         let listing = packed.get();
-        found.extend_from_slice(listing.discrepancy.unexplained().found());
-        drafts += listing.range.drafts();
+        waits.extend(missing(listing.discrepancy.unexplained().found()));
+        let (units, since) = (listing.range.drafts(), listing.range.drafts_found_at());
+        waits.extend((units > 0).then_some(Wait { units, since, reason: OffSaleReason::Draft }));
     }
-    let mut all = missing(sku, channel, found);
-    all.extend((drafts > 0).then(|| entry(sku, Some(channel), drafts, OffSaleReason::Draft)));
-    all
+    entries(sku, channel, waits)
 }
 
 /// The units of a level that were cancelled as out of stock.
@@ -104,7 +117,7 @@ mod tests {
                     purchase,
                     ..Difference::default()
                 });
-        let shown = missing("MUG", "shop", found.to_vec());
+        let shown = entries("MUG", "shop", missing(&found).collect());
         let units: Vec<_> = shown.iter().map(|row| (row.units, row.releasable)).collect();
         assert_eq!(units, [(1, None), (2, Some(3)), (4, Some(7)), (8, None)]);
         assert_eq!(model::off_sale::releases(&shown)["MUG"], rfc3339(30));

@@ -234,6 +234,10 @@ codes! {
         "{channel} lacks {units:unit} of {product}, and listed no order within the payment period. The units stay off sale.",
         "Cancel the unpaid purchase in the shop. If there is none, or the units do not return, release them.",
         "To release them, run `stockraft channel push CHANNEL SKU --release`.";
+    TransferUnrecorded = transfer_unrecorded(channel, product, units): ShopWarning, Warning, Explain,
+        "{channel} reserved {units:unit} of {product}, which then left without an order. The units stay off sale.",
+        "Record their transfer, or count the product. If the stock here is already right, release them.",
+        "To release them, run `stockraft channel push CHANNEL SKU --release`.";
     ErpDrift = erp_drift(channel, product, units, difference, location): Difference, Warning, DecideDrift,
         "{channel} has {difference} of {product} at {location} than the stock here.",
         "Say which side is right. Until then, both keep their numbers.";

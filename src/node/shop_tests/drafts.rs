@@ -215,3 +215,36 @@ async fn a_closed_order_of_a_renamed_sku_is_no_draft() {
     store.poll();
     store.reaches([8, 0, 0]).await;
 }
+
+// The poll finds no order, so the units would be offered at a location that no longer has them.
+#[tokio::test]
+async fn a_transfer_that_has_left_stays_off_sale_until_it_is_recorded() {
+    let store = Store::start(EditMode::Overwrite).await;
+    store.order_and_draft().await;
+    store.shop.hold("MUG", 0).unwrap();
+    store.shop.set_available("MUG", 4).unwrap();
+    store.read();
+    store.reaches([4, 0, 4]).await;
+    store.poll();
+    store.pass(7 * DAY_MS);
+    store.poll();
+    store.reaches([4, 0, 4]).await;
+    store.log.adjust("MUG", -4);
+    store.reaches([4, 0, 0]).await;
+    assert_eq!(store.shop.told("MUG"), [10]);
+}
+
+// Units that the store never stops committing would stay off sale for ever.
+#[tokio::test]
+async fn a_person_releases_a_draft() {
+    let store = Store::start(EditMode::Overwrite).await;
+    store.order_and_draft().await;
+    for (through, expected) in [(1, [4, 4, 0]), (store.log.now(), [8, 0, 0])] {
+        let (sku, release_through) = (Some("MUG".into()), Some(through));
+        store.log.apply(Command::PushNow { channel: "shop".into(), sku, release_through });
+        store.reaches(expected).await;
+    }
+    store.read();
+    store.poll();
+    store.reaches([8, 0, 0]).await;
+}

@@ -88,7 +88,8 @@ impl Engine {
     }
 
     /// Records units of a listing that no order explained in time.
-    pub(crate) fn track_drift(&mut self, work: &mut Work, id: &ListingId, edit: Edit) {
+    pub(crate) fn track_drift(&mut self, work: &mut Work, id: &ListingId, ended: Edit) {
+        let edit = self.hold_transferred(id, ended);
         let units = edit.units;
         if units == 0 {
             return;

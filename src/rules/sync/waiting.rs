@@ -34,7 +34,7 @@ pub(super) const fn rank(reason: WaitReason) -> u64 {
         WaitReason::OrdersUnread => 0,
         WaitReason::PollAwaited => 1,
         WaitReason::PossibleSale => 2,
-        WaitReason::ReportedSale => 3,
+        WaitReason::ReportedSale | WaitReason::Transferred => 3,
     }
 }
 

@@ -5,7 +5,7 @@
 use crate::Millis;
 use crate::listing::{Difference, DifferenceOrigin, Edit, Listing, Purchase};
 
-/// The reason to end a difference.
+/// The reason to end a difference or a draft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Evidence {
     /// The channel reported the order that moved the units.
@@ -29,6 +29,10 @@ pub(crate) enum Evidence {
 impl Evidence {
     /// Returns true if the evidence suffices to end this difference.
     pub(crate) fn ends(self, found: &Difference) -> bool {
+        if found.purchase == Some(Purchase::Transfer) {
+            // Later orders, drafts and restocks concern other units.
+            return matches!(self, Self::Count | Self::Decision);
+        }
         match self {
             Self::Order | Self::Draft | Self::Restock | Self::Decision => true,
             Self::Count => found.purchase != Some(Purchase::Reported),
@@ -49,6 +53,8 @@ pub enum WaitReason {
     PossibleSale,
     /// The channel counts the units as sold, and has not listed their order.
     ReportedSale,
+    /// Committed units left the channel's location without an order, and the ledger still has them.
+    Transferred,
 }
 
 impl Difference {
@@ -64,6 +70,7 @@ impl Difference {
         match (self.purchase, self.origin) {
             (Some(Purchase::Reported), _) => Some(WaitReason::ReportedSale),
             (Some(Purchase::Possible), _) => Some(WaitReason::PossibleSale),
+            (Some(Purchase::Transfer), _) => Some(WaitReason::Transferred),
             _ if !self.is_overdue() => None,
             (None, DifferenceOrigin::Order) => Some(WaitReason::OrdersUnread),
             (None, _) => Some(WaitReason::PollAwaited),
@@ -104,11 +111,28 @@ impl Listing {
         })
     }
 
-    /// Returns the units that went missing up to `found_by` to sale, because a person says so.
+    /// Keeps the units of an ended decrease off sale as far as they were drafts. Returns the rest.
+    pub fn hold_transferred(&mut self, edit: Edit) -> Edit {
+        let units = self.range.take_departed(-edit.units);
+        if units > 0 {
+            self.discrepancy.clear_overwrite();
+            self.discrepancy.unexplained.add(Difference {
+                units: -units,
+                since: edit.found_at,
+                until: Millis::MAX,
+                purchase: Some(Purchase::Transfer),
+                ..Difference::default()
+            });
+        }
+        Edit { units: edit.units + units, ..edit }
+    }
+
+    /// Returns the missing units and drafts found up to `found_by` to sale, because a person says so.
     pub fn release_missing(&mut self, found_by: Millis) {
         // The next sale may leave the same number, and must not pass for a second writer.
         self.discrepancy.clear_overwrite();
         let is_seen = |found: &Difference| found.units < 0 && found.since <= found_by;
         self.discrepancy.unexplained.end(Evidence::Decision, is_seen);
+        self.range.release_drafts(found_by);
     }
 }

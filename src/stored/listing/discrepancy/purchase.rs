@@ -15,13 +15,15 @@ use crate::Millis;
 use crate::limits::LEVEL_MAX;
 use crate::listing::{Difference, Listing, ReadingTerms};
 
-/// How certain it is that missing units are an unlisted purchase.
+/// The reason why no poll can account for missing units.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Purchase {
     /// The units may as well be an edit.
     Possible,
     /// The channel counts the units as sold.
     Reported,
+    /// The channel had committed the units, and they left without an order.
+    Transfer,
 }
 
 /// The channel's own count of a listing's sales.

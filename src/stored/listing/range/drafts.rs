@@ -9,12 +9,13 @@
 //! | --- | --- | --- | --- |
 //! | the draft is deleted | 10 | 10 | on sale again |
 //! | the draft becomes an order | 6 to 10 | 6 | sold once |
-//! | the transfer leaves | 10 | 6 | 4 are missing |
+//! | the transfer leaves | 10 | 6 | 4 are missing, and no poll returns them to sale |
 
 use serde::{Deserialize, Serialize};
 
 use crate::Millis;
 use crate::limits::{LEVEL_MAX, UNEXPLAINED_KEEP_MS};
+use crate::listing::discrepancy::evidence::Evidence;
 use crate::listing::{ExpectedRange, Listing};
 
 /// The division of a listing's committed units. No number is negative.
@@ -23,12 +24,14 @@ pub struct CommittedUnits {
     /// The most committed units: those of the last reading, and the sales since.
     max: i64,
     drafts: i64,
-    /// Units without a known order that were not seen to leave sale, as those of very old orders. They hold nothing.
+    /// Units without a known order that were not seen to leave sale, as those of very old orders, or that a person released. They hold nothing.
     foreign: i64,
     /// Former drafts that an open order may only hide, because its cancellation, shipment or location is still unknown.
     hidden: i64,
     /// The first reading after this time ends that doubt, which costs a reading for each order. 0 until a reading sets it.
     hidden_until: Millis,
+    /// Former drafts that are now missing. Unless a poll finds their order, they were transferred.
+    departed: i64,
     /// An order that was placed up to this time may be among the drafts.
     found_at: Millis,
     /// A poll has looked for the orders of units that went missing up to this time.
@@ -43,11 +46,23 @@ impl CommittedUnits {
         self.drafts > 0 || self.hidden > 0 || self.is_due
     }
 
-    const fn hide(&mut self, units: i64) {
-        if units > 0 {
-            self.hidden += units;
-            self.hidden_until = 0;
+    /// Ends up to `units_max` drafts if the evidence suffices, and returns their number.
+    fn end_wait(&mut self, evidence: Evidence, units_max: i64) -> i64 {
+        let units = units_max.clamp(0, self.drafts);
+        if units == 0 {
+            return 0;
         }
+        match evidence {
+            Evidence::Order | Evidence::Restock => {
+                self.hidden += units;
+                self.hidden_until = 0;
+            }
+            Evidence::Decision => self.foreign += units,
+            Evidence::Superseded => self.departed += units,
+            Evidence::Draft | Evidence::Count | Evidence::Poll | Evidence::Expiry => return 0,
+        }
+        self.drafts -= units;
+        units
     }
 
     /// Adds the units of an order.
@@ -72,6 +87,26 @@ impl ExpectedRange {
     #[must_use]
     pub const fn drafts(&self) -> i64 {
         self.committed.drafts
+    }
+
+    /// The time at which the newest drafts were found.
+    #[must_use]
+    pub const fn drafts_found_at(&self) -> Millis {
+        self.committed.found_at
+    }
+
+    /// Returns the drafts to sale by a person's decision, unless some were found after `found_by`.
+    pub(crate) fn release_drafts(&mut self, found_by: Millis) {
+        if self.committed.found_at <= found_by {
+            self.committed.end_wait(Evidence::Decision, i64::MAX);
+        }
+    }
+
+    /// Returns the former drafts among `missing` units, and forgets them.
+    pub(crate) fn take_departed(&mut self, missing: i64) -> i64 {
+        let units = missing.clamp(0, self.committed.departed);
+        self.committed.departed -= units;
+        units
     }
 
     /// `shown` and the drafts: the quantity that the channel implies to be available.
@@ -115,9 +150,7 @@ impl ExpectedRange {
     pub fn sell_drafts(&mut self, sold: i64, placed: Option<Millis>, opens: bool) {
         self.must_read = true;
         if placed.is_some_and(|placed| placed <= self.committed.found_at) {
-            let units = sold.clamp(0, self.committed.drafts);
-            self.committed.drafts -= units;
-            self.committed.hide(units);
+            let units = self.committed.end_wait(Evidence::Order, sold);
             self.shift(if opens { units } else { 0 });
         }
     }
@@ -157,16 +190,16 @@ impl ExpectedRange {
     }
 
     /// Ends the drafts and foreign units that are no longer committed.
-    fn release_drafts(&mut self, reading: CommittedReading, unordered: i64) {
+    fn end_uncommitted(&mut self, reading: CommittedReading, unordered: i64) {
         // An order that arrived during the call may be newer than the reading.
         let left = (unordered + self.since_request.sold).max(0);
         let back = (-self.lacking(reading.shown)).max(0);
         let units = &mut self.committed;
         let ended = (units.drafts + units.foreign - left).max(0);
         let released = (units.drafts - left).max(ended.min(back)).min(units.drafts);
-        units.drafts -= released;
         units.foreign -= ended - released;
-        units.hide(released.min(back));
+        let returned = units.end_wait(Evidence::Restock, released.min(back));
+        units.end_wait(Evidence::Superseded, released - returned);
         // If nothing changed at the channel, an order that moves no stock here has claimed the units.
         let moved = released.min(back.max(units.max - reading.committed));
         self.shift(moved);
@@ -198,7 +231,7 @@ impl Listing {
     /// Divides the committed units of a reading, before it is compared. Known orders have `ordered` of them.
     pub fn divide_committed(&mut self, reading: CommittedReading, ordered: i64, now: Millis) {
         let (unordered, newer) = (reading.committed - ordered, self.range.since_request.sold);
-        self.range.release_drafts(reading, unordered);
+        self.range.end_uncommitted(reading, unordered);
         let (mut units, lacking) = (self.range.committed, self.range.lacking(reading.shown));
         if units.is_due {
             // Units that no poll has looked for are probably sales, and are committed too.
@@ -215,7 +248,9 @@ impl Listing {
         // A raise with an unknown outcome may hide further units that left sale.
         let pushed = self.expected().max(self.range.unanswered.map(|push| push.max));
         let raise = pushed.zip(self.range.shown).map_or(0, |(to, from)| (to - from).max(0));
-        let gone = self.discrepancy.unexplained().gone_after(0) + (lacking + raise).max(0);
+        let unexplained = self.discrepancy.unexplained();
+        let gone = unexplained.gone_after(0) - unexplained.purchased() + (lacking + raise).max(0);
+        units.departed = units.departed.min(gone.max(0));
         let spare = (unordered - units.drafts - units.foreign - gone).max(0);
         let regained = spare.min(units.hidden);
         // Open sales that were taken from these drafts never were among them.
@@ -230,7 +265,7 @@ impl Listing {
         }
         (units.max, units.is_due) = (reading.committed, false);
         units.add_sold(newer);
-        let is_empty = units.max == 0 && !units.needs_readings();
+        let is_empty = units.max == 0 && units.departed == 0 && !units.needs_readings();
         self.range.committed = if is_empty { CommittedUnits::default() } else { units };
     }
 }
