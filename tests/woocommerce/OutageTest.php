@@ -26,6 +26,25 @@ final class OutageTest extends PluginCase {
 		$this->assertSame( 2, $this->sent( 'json', 'status' )[0]['unchecked'] );
 	}
 
+	/**
+	 * @testWith [true]
+	 *           [false]
+	 */
+	public function test_admin_pages_show_a_lasting_outage_until_it_ends( bool $is_fpm ): void {
+		$shown = array();
+		foreach ( array( null, OK, null, array( 401, '' ), null, OK, OK ) as $minute => $response ) {
+			site()->clock = 60 * $minute;
+			site()->node  = fn () => $response;
+			$this->next_request( $is_fpm );
+			( new Stockraft\Settings() )->register( 'stockraft' );
+			ob_start();
+			do_action( 'admin_notices' );
+			$shown[] = str_contains( ob_get_clean(), 'lost its connection' );
+			do_action( 'shutdown' );
+		}
+		$this->assertSame( array( 5 ), array_keys( array_filter( $shown ) ) );
+	}
+
 	public function test_the_next_region_gets_the_same_body_and_then_comes_first(): void {
 		site()->node = fn ( $request ) => US === $request['url'] ? OK : null;
 		$this->check_out();

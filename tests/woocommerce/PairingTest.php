@@ -17,13 +17,6 @@ final class PairingTest extends PluginCase {
 		}
 	}
 
-	/** Starts a request through the plugin's main file. */
-	private function boot(): void {
-		$this->end_request();
-		require PLUGIN . '/stockraft.php';
-		do_action( 'before_woocommerce_init' );
-	}
-
 	public function test_the_signature_matches_the_vector_of_standard_webhooks(): void {
 		$pairing = Pairing::parse( self::code( array( 'secret' => 'whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw' ) ) );
 		$this->assertSame( 'v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=', $pairing->sign( 'msg_p5jXN8AQM9LWM0D4loKWxJek', 1614265330, '{"test": 2432232314}' ) );
@@ -57,6 +50,34 @@ final class PairingTest extends PluginCase {
 		$this->assertStringContainsString( 'paired as the channel &quot;woo&quot;', $page );
 	}
 
+	/**
+	 * @testWith ["http://eu.example", false]
+	 *           ["http://203.0.113.5", false]
+	 *           ["http://10.0.0.5.example", false]
+	 *           ["http://10.0.0.5:8080", true]
+	 *           ["http://127.0.0.1", true]
+	 *           ["http://[::1]:8080", true]
+	 *           ["http://stockraft:8080", true]
+	 */
+	public function test_a_new_address_is_encrypted_or_private( string $url, bool $is_accepted ): void {
+		site()->node = fn () => array( 200, json_encode( array( 'result' => 'noted', 'urls' => array( $url ) ) ) );
+		Client::paired()->status( true, true );
+		$this->assertSame( $is_accepted, isset( Client::paired()->latencies()[ $url ] ) );
+		$code = self::code( array( 'urls' => array( $url ) ) );
+		Pairing::save( $code );
+		$this->assertNotNull( Pairing::load(), 'an update keeps the pairing' );
+		Pairing::erase();
+		$this->submit( array( 'code' => $code ) );
+		$this->assertSame( $is_accepted, (bool) Pairing::load() );
+	}
+
+	public function test_the_status_has_the_version_of_the_header_and_the_readme(): void {
+		do_action( 'shutdown' );
+		$version = preg_quote( $this->sent( 'json' )[0]['plugin_version'] );
+		$this->assertMatchesRegularExpression( "/^ \* Version: +$version$/m", file_get_contents( PLUGIN . '/stockraft.php' ) );
+		$this->assertMatchesRegularExpression( "/^Stable tag: $version$/m", file_get_contents( PLUGIN . '/readme.txt' ) );
+	}
+
 	public function test_the_form_needs_its_nonce(): void {
 		$this->expectExceptionMessage( 'wrong nonce' );
 		$this->submit( array( 'unpair' => '1', '_wpnonce' => 'old' ) );
@@ -75,7 +96,7 @@ final class PairingTest extends PluginCase {
 	 *           ["https://shop.example/staging", []]
 	 */
 	public function test_a_staging_copy_sends_nothing( string $home, array $sent ): void {
-		site()->options = str_replace( 'https://shop.example', $home, site()->options );
+		site()->options = array_map( fn ( $value ) => str_replace( 'https://shop.example', $home, $value ), site()->options );
 		$this->boot();
 		$this->assertNull( $this->check_out() );
 		do_action( 'deactivate' );

@@ -18,6 +18,7 @@ abstract class PluginCase extends PHPUnit\Framework\TestCase {
 		require PLUGIN . '/stockraft.php';
 		site()->node = fn () => OK;
 		Pairing::save( self::code() );
+		update_option( 'stockraft_original_keys', array() );
 		// No test may depend on the speed of the machine.
 		update_option( 'stockraft_timeout_ms', 600000 );
 		new WC_Product( 18, 'MUG' );
@@ -33,6 +34,13 @@ abstract class PluginCase extends PHPUnit\Framework\TestCase {
 	protected function end_request(): void {
 		site()->hooks     = site()->fired = site()->requests = array();
 		site()->page_sent = false;
+	}
+
+	/** Starts a request through the plugin's main file. */
+	protected function boot(): void {
+		$this->end_request();
+		require PLUGIN . '/stockraft.php';
+		do_action( 'before_woocommerce_init' );
 	}
 
 	protected function next_request( bool $is_fpm = true ): void {

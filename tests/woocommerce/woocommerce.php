@@ -17,11 +17,13 @@ abstract class WC_Data {
 
 final class WC_Product extends WC_Data {
 	public string $status = 'publish';
+	public int $stock     = 1;
 	public function __construct( public int $id, private string $sku = '', private bool|string $managed = true, private bool $backorders = false ) {
 		site()->products[ $id ] = $this;
 	}
 	public function get_sku() { return $this->sku; }
 	public function get_name() { return "<$this->sku>"; }
+	public function get_stock_quantity() { return $this->stock; }
 	public function managing_stock() { return $this->managed; }
 	public function backorders_allowed() { return $this->backorders; }
 }

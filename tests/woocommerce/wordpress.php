@@ -89,7 +89,7 @@ function wp_remote_retrieve_response_code( array $response ) { return $response[
 function wp_remote_retrieve_body( array $response ) { return $response[1]; }
 function fastcgi_finish_request() { site()->page_sent = true; }
 
-function __( string $text ) { return $text; }
+function __( string $text, string $domain ) { return 'stockraft' === $domain ? $text : throw new Error( 'foreign text domain' ); }
 function esc_html( string $text ) { return htmlspecialchars( $text ); }
 function esc_html__( string $text ) { return esc_html( $text ); }
 function esc_html_e( string $text ) { echo esc_html( $text ); }
@@ -97,6 +97,11 @@ function wp_json_encode( mixed $value ) { return json_encode( $value ); }
 function wp_unslash( string $text ) { return stripslashes( $text ); }
 function sanitize_text_field( string $text ) { return trim( $text ); }
 function is_wp_error( mixed $value ) { return $value instanceof WP_Error; }
+function wp_parse_url( string $url, int $part ) { return parse_url( $url, $part ); }
+function esc_url( string $url ) { return $url; }
+function admin_url( string $path ) { return "/wp-admin/$path"; }
+function current_user_can() { return true; }
+function get_current_screen() { return (object) array( 'id' => 'edit-product' ); }
 function is_admin() { return false; }
 function is_multisite() { return false; }
 function get_post_type( int $id ) { return isset( site()->products[ $id ] ) ? 'product' : 'page'; }

@@ -2,7 +2,8 @@
 /**
  * Plugin Name:          Stockraft
  * Description:          Holds stock across all your sales channels before a buyer pays, so that the last unit is sold once.
- * Version:              1.0.0
+ * Version:              1.1.0
+ * Author:               The Stockraft authors
  * Requires at least:    6.5
  * Requires PHP:         8.0
  * Requires Plugins:     woocommerce
@@ -26,6 +27,8 @@ defined( 'ABSPATH' ) || exit;
 require_once __DIR__ . '/includes/class-checkout.php';
 require_once __DIR__ . '/includes/class-client.php';
 require_once __DIR__ . '/includes/class-pairing.php';
+require_once __DIR__ . '/includes/class-payload.php';
+require_once __DIR__ . '/includes/class-quick-edit.php';
 require_once __DIR__ . '/includes/class-reporter.php';
 require_once __DIR__ . '/includes/class-settings.php';
 
@@ -42,6 +45,7 @@ add_action(
 			$reporter = new Reporter( $client, Reporter::finisher(), 'cli' === PHP_SAPI );
 			$reporter->register();
 			( new Checkout( $client, $reporter ) )->register();
+			( new Quick_Edit() )->register();
 		}
 	}
 );

@@ -170,16 +170,16 @@ final class Checkout {
 		}
 	}
 
-	/** Returns the message of WooCommerce's own stock check. Its text domain has the translations. */
+	/** Returns the message for a refused buyer. */
 	private static function refusal( WC_Order $order, mixed $lacking ): string {
 		$product   = wc_get_product( (int) ( $lacking['listing'] ?? 0 ) );
 		$name      = $product ? $product->get_name() : current( $order->get_items() )->get_name();
 		$available = (int) ( $lacking['available'] ?? 0 );
 		$format    = $available > 0
 			/* translators: 1: product name, 2: quantity in stock */
-			? __( 'Sorry, we do not have enough "%1$s" in stock to fulfill your order (%2$s available). We apologize for any inconvenience caused.', 'woocommerce' )
+			? __( 'Sorry, there is not enough stock of "%1$s" (%2$s available). Please order fewer.', 'stockraft' )
 			/* translators: %s: product name */
-			: __( 'Sorry, "%s" is not in stock. Please edit your cart and try again. We apologize for any inconvenience caused.', 'woocommerce' );
+			: __( 'Sorry, "%s" is not in stock. Please order without it.', 'stockraft' );
 		return sprintf( $format, $name, $available );
 	}
 }

@@ -17,6 +17,12 @@ defined( 'ABSPATH' ) || exit;
 /** Sends signed requests to the nearest node that responds, within a time limit. */
 final class Client {
 
+	/** The version in the plugin's header. */
+	private const VERSION = '1.1.0';
+
+	/** The consecutive failed statuses after which the connection counts as lost. A node's restart causes fewer. */
+	private const LOST_AFTER = 3;
+
 	/** The default limit of a checkout. It outlasts the election of a leader, which begins after about 2 seconds. */
 	private const TIMEOUT_MS = 5000;
 
@@ -54,6 +60,11 @@ final class Client {
 		return (int) get_option( 'stockraft_timeout_ms', self::TIMEOUT_MS );
 	}
 
+	/** Returns true if several statuses have failed since the last accepted one. */
+	public static function is_lost(): bool {
+		return (int) get_option( 'stockraft_failures' ) >= self::LOST_AFTER;
+	}
+
 	/**
 	 * Requests a hold. After an outage, further holds fail at once for a while.
 	 *
@@ -73,20 +84,27 @@ final class Client {
 		return $this->unless_paused( 'stockraft_reports_paused', fn () => $this->send( $message, self::REPORT_TIMEOUT_MS, $topic ) );
 	}
 
-	/** Sends the plugin's status, and learns the current addresses. A random one is tried first, so that all get measured. */
+	/** Sends the plugin's status, and learns the current addresses and keys. A random address is tried first, so that all get measured. */
 	public function status( bool $active, bool $events ): array|WP_Error {
 		$message  = array(
-			'type'      => 'status',
-			'at_ms'     => self::now_ms(),
-			'active'    => $active,
-			'events'    => $events,
-			'unchecked' => (int) get_option( 'stockraft_unchecked' ),
+			'type'           => 'status',
+			'at_ms'          => self::now_ms(),
+			'active'         => $active,
+			'events'         => $events,
+			'unchecked'      => (int) get_option( 'stockraft_unchecked' ),
+			'plugin_version' => self::VERSION,
 		);
 		$response = $this->send( $message, self::REPORT_TIMEOUT_MS, '', array_rand( $this->latencies() ) );
-		if ( ! is_wp_error( $response ) ) {
-			$urls = array_merge( $this->pairing->urls, Pairing::valid_urls( $response['urls'] ?? null ) );
-			$all  = array_fill_keys( $urls, self::UNKNOWN_MS );
-			update_option( 'stockraft_latencies', array_intersect_key( $this->latencies(), $all ) + $all, false );
+		if ( is_wp_error( $response ) ) {
+			update_option( 'stockraft_failures', (int) get_option( 'stockraft_failures' ) + 1, false );
+			return $response;
+		}
+		delete_option( 'stockraft_failures' );
+		$learned = array_filter( Pairing::valid_urls( $response['urls'] ?? null ), array( Pairing::class, 'is_secure' ) );
+		$all     = array_fill_keys( array_merge( $this->pairing->urls, $learned ), self::UNKNOWN_MS );
+		update_option( 'stockraft_latencies', array_intersect_key( $this->latencies(), $all ) + $all, false );
+		if ( is_array( $response['original_keys'] ?? null ) ) {
+			update_option( 'stockraft_original_keys', $response['original_keys'], false );
 		}
 		return $response;
 	}
@@ -159,8 +177,10 @@ final class Client {
 	private function post( string $url, string $body, string $topic, int $timeout_ms ): array|WP_Error {
 		// WordPress raises a timeout to one second. Shorter ones need cURL without signals.
 		$set_timeout = static function ( CurlHandle $handle ) use ( $timeout_ms ): void {
+			// phpcs:disable WordPress.WP.AlternativeFunctions.curl_curl_setopt -- WordPress.org allows it in the hook http_api_curl.
 			curl_setopt( $handle, CURLOPT_NOSIGNAL, true );
 			curl_setopt( $handle, CURLOPT_TIMEOUT_MS, $timeout_ms );
+			// phpcs:enable
 		};
 		add_action( 'http_api_curl', $set_timeout, PHP_INT_MAX );
 		// Nodes may have private addresses and any port, which wp_safe_remote_post() refuses.

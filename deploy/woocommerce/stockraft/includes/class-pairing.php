@@ -49,6 +49,15 @@ final class Pairing {
 		return is_array( $urls ) ? array_slice( array_filter( array_values( $urls ), $is_url ), 0, self::URLS_MAX ) : array();
 	}
 
+	/** Returns true if requests to an address are encrypted, or stay in a private network. */
+	public static function is_secure( string $url ): bool {
+		$host       = trim( (string) wp_parse_url( $url, PHP_URL_HOST ), '[]' );
+		$is_private = filter_var( $host, FILTER_VALIDATE_IP )
+			? ! filter_var( $host, FILTER_VALIDATE_IP, FILTER_FLAG_NO_PRIV_RANGE | FILTER_FLAG_NO_RES_RANGE )
+			: preg_match( '/^[^.]+$|\.(internal|local)$/iD', $host );
+		return $is_private || str_starts_with( $url, 'https://' );
+	}
+
 	/** Returns the stored pairing, unless this site is a copy. */
 	public static function load(): ?self {
 		return self::is_copy() ? null : self::parse( (string) get_option( 'stockraft_code' ) );
@@ -67,7 +76,7 @@ final class Pairing {
 
 	/** Deletes the pairing, and all other options and transients of the plugin. */
 	public static function erase(): void {
-		foreach ( array( 'code', 'site', 'timeout_ms', 'latencies', 'unchecked' ) as $name ) {
+		foreach ( array( 'code', 'site', 'timeout_ms', 'latencies', 'unchecked', 'failures', 'original_keys' ) as $name ) {
 			delete_option( "stockraft_$name" );
 		}
 		foreach ( array( 'holds_paused', 'reports_paused', 'status_sent', 'event_lost' ) as $name ) {

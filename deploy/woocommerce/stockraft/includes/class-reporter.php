@@ -10,11 +10,7 @@ declare(strict_types=1);
 namespace Stockraft;
 
 use Throwable;
-use WC_Data;
 use WC_Order;
-use WC_REST_Orders_Controller;
-use WC_REST_Products_Controller;
-use WP_REST_Request;
 
 defined( 'ABSPATH' ) || exit;
 
@@ -32,12 +28,6 @@ final class Reporter {
 
 	/** The time for which a lost event makes the node poll often. */
 	private const LOST_S = 600;
-
-	/** The fields that the node reads. Names and addresses of buyers are not among them. */
-	private const FIELDS = array(
-		'order'   => 'id,number,status,order_key,created_via,date_created_gmt,date_modified_gmt,date_paid_gmt,date_completed_gmt,meta_data,line_items',
-		'product' => 'id,parent_id,type,status,name,sku,global_unique_id,manage_stock,stock_quantity,backorders,variations,images,date_modified_gmt',
-	);
 
 	/**
 	 * The Unix milliseconds of each change, by kind and id. The kinds are sent in this order.
@@ -167,9 +157,9 @@ final class Reporter {
 		}
 	}
 
-	/** Returns true if this request sends the status. Without a finisher only calls of the REST API do, such as the node's polls. */
+	/** Returns true if this request sends the status. Without a finisher only admin pages and calls of the REST API do, such as polls. */
 	private function is_status_due(): bool {
-		$may_wait = $this->finisher || did_filter( 'woocommerce_rest_check_permissions' );
+		$may_wait = $this->finisher || did_action( 'admin_notices' ) || did_filter( 'woocommerce_rest_check_permissions' );
 		return $may_wait && ! $this->is_cli && ! get_transient( 'stockraft_status_sent' ) && false === get_transient( 'stockraft_reports_paused' );
 	}
 
@@ -218,7 +208,9 @@ final class Reporter {
 		foreach ( $order->get_items() as $item ) {
 			unset( $this->changes['product'][ $item->get_product_id() ], $this->changes['product'][ $item->get_variation_id() ] );
 		}
-		return $this->send_event( 'order', $id, $order->has_status( 'trash' ) ? null : $order );
+		// A copy of another channel's order would count twice without its number. Polls read orders until the keys are known.
+		$keys = get_option( 'stockraft_original_keys' );
+		return is_array( $keys ) && $this->send_event( 'order', $id, $order->has_status( 'trash' ) ? null : Payload::order( $order, $keys ) );
 	}
 
 	/** Reports a product, unless it is a placeholder of the editor or the importer. Returns false on failure. */
@@ -227,19 +219,11 @@ final class Reporter {
 		if ( in_array( $status, array( 'auto-draft', 'importing' ), true ) ) {
 			return true;
 		}
-		return $this->send_event( 'product', $id, $status && 'trash' !== $status ? wc_get_product( $id ) : null );
+		return $this->send_event( 'product', $id, $status && 'trash' !== $status ? Payload::product( wc_get_product( $id ) ) : null );
 	}
 
-	/** Sends the body that WooCommerce's webhook would have. The controllers build it without a user and without REST routes. */
-	private function send_event( string $kind, int $id, ?WC_Data $subject ): bool {
-		if ( ! $subject ) {
-			return ! is_wp_error( $this->client->report( array( 'id' => $id ), "$kind.deleted" ) );
-		}
-		$request = new WP_REST_Request( 'GET' );
-		$request->set_param( '_fields', self::FIELDS[ $kind ] );
-		$controller = 'order' === $kind ? new WC_REST_Orders_Controller() : new WC_REST_Products_Controller();
-		$fields     = $controller->prepare_object_for_response( $subject, $request )->get_data();
-		$wanted     = array_flip( explode( ',', self::FIELDS[ $kind ] ) );
-		return ! is_wp_error( $this->client->report( array_intersect_key( $fields, $wanted ), "$kind.updated" ) );
+	/** Sends an update, or a deletion if there are no fields. Returns false on failure. */
+	private function send_event( string $kind, int $id, ?array $fields ): bool {
+		return ! is_wp_error( $this->client->report( $fields ?? array( 'id' => $id ), null === $fields ? "$kind.deleted" : "$kind.updated" ) );
 	}
 }

@@ -20,24 +20,42 @@ final class Settings {
 	private const TIMEOUT_MS_MIN = 100;
 	private const TIMEOUT_MS_MAX = 10000;
 
+	private const SETUP_SCREENS  = array( 'dashboard', 'plugins' );
+	private const OUTAGE_SCREENS = array( ...self::SETUP_SCREENS, 'edit-product', 'product', 'edit-shop_order', 'shop_order', 'woocommerce_page_wc-orders' );
+
 	/** Adds the hooks. */
 	public function register( string $plugin ): void {
 		add_action( 'admin_menu', fn () => add_submenu_page( 'woocommerce', 'Stockraft', 'Stockraft', self::CAPABILITY, 'stockraft', array( $this, 'render' ) ), 60 );
+		add_action( 'admin_init', array( $this, 'suggest_privacy_text' ) );
 		add_action( 'admin_notices', array( $this, 'remind' ) );
 		add_filter( "plugin_action_links_$plugin", static fn ( array $links ): array => array( 'settings' => self::link() ) + $links );
 	}
 
-	/** Warns on the dashboard and the list of plugins while the shop is not paired. */
+	/** Warns while the shop is not paired, or has lost its connection. */
 	public function remind(): void {
-		if ( in_array( get_current_screen()?->id, array( 'dashboard', 'plugins' ), true ) && current_user_can( self::CAPABILITY ) && ! Pairing::load() ) {
-			wp_admin_notice( esc_html( self::unpaired_reason() ) . ' ' . self::link(), array( 'type' => 'warning' ) );
+		if ( ! current_user_can( self::CAPABILITY ) ) {
+			return;
 		}
+		$screen    = get_current_screen()?->id;
+		$is_paired = (bool) Pairing::load();
+		if ( ! $is_paired && in_array( $screen, self::SETUP_SCREENS, true ) ) {
+			wp_admin_notice( esc_html( self::unpaired_reason() ) . ' ' . self::link(), array( 'type' => 'warning' ) );
+		} elseif ( $is_paired && in_array( $screen, self::OUTAGE_SCREENS, true ) && Client::is_lost() ) {
+			$text = __( 'This shop has lost its connection to Stockraft. Checkouts proceed without a check, and quantities may be out of date. The settings page shows the cause.', 'stockraft' );
+			wp_admin_notice( esc_html( $text ) . ' ' . self::link(), array( 'type' => 'error' ) );
+		}
+	}
+
+	/** Suggests a paragraph for the shop's privacy policy. */
+	public function suggest_privacy_text(): void {
+		$text = __( 'To keep our stock accurate, we send the identifiers, status, dates, products and quantities of your order to our inventory server.', 'stockraft' );
+		wp_add_privacy_policy_content( 'Stockraft', '<p>' . esc_html( $text ) . '</p>' );
 	}
 
 	/** Handles the form, and prints the page. WordPress has checked the capability. */
 	public function render(): void {
 		echo '<div class="wrap"><h1>Stockraft</h1>';
-		$error = isset( $_POST['_wpnonce'] ) ? $this->submit() : null;
+		$error = $this->submit();
 		if ( $error ) {
 			self::notice( 'error', $error->get_error_message() );
 		}
@@ -58,9 +76,11 @@ final class Settings {
 		echo '</form></div>';
 	}
 
-	/** Applies the submitted form. */
+	/** Applies the form, if it was submitted. */
 	public function submit(): ?WP_Error {
-		check_admin_referer( 'stockraft' );
+		if ( ! isset( $_POST['_wpnonce'] ) || ! check_admin_referer( 'stockraft' ) ) {
+			return null;
+		}
 		if ( isset( $_POST['unpair'] ) ) {
 			Reporter::sign_off();
 			Pairing::erase();
@@ -77,6 +97,12 @@ final class Settings {
 		$pairing = Pairing::parse( $code );
 		if ( ! $pairing ) {
 			return new WP_Error( 'malformed', __( 'This is not a pairing code. Copy the whole code from the Stockraft console.', 'stockraft' ) );
+		}
+		foreach ( $pairing->urls as $url ) {
+			if ( ! Pairing::is_secure( $url ) ) {
+				/* translators: %s: a web address */
+				return new WP_Error( 'insecure', sprintf( __( 'Orders would be sent unencrypted to %s. Give Stockraft an HTTPS address, and copy the code again.', 'stockraft' ), $url ) );
+			}
 		}
 		Pairing::erase();
 		$response = ( new Client( $pairing ) )->status( true, (bool) Reporter::finisher() );

@@ -27,6 +27,8 @@ const FILES: &[(&str, &str)] = embedded![
     "includes/class-checkout.php",
     "includes/class-client.php",
     "includes/class-pairing.php",
+    "includes/class-payload.php",
+    "includes/class-quick-edit.php",
     "includes/class-reporter.php",
     "includes/class-settings.php"
 ];
