@@ -208,8 +208,6 @@ pub const LISTED_WITHIN_MS: Millis = 3 * MINUTE_MS;
 pub const LISTED_AT_ONCE_MS: Millis = 10 * SECOND_MS;
 /// Replaces [`LISTED_WITHIN_MS`] for a channel that lists an order only once it is paid.
 pub const PAID_WITHIN_MS: Millis = HOUR_MS;
-/// How long missing units wait before they become a drift, on a channel that sometimes lists orders late.
-pub const LISTED_LATE_MS: Millis = HOUR_MS;
 /// How long units are missing before the channel's orders are polled. Most webhooks arrive within this time.
 pub const ASKED_AFTER_MS: Millis = 8 * SECOND_MS;
 /// Listings of a channel that must fall within a minute, and without orders, for a second writer to be suspected.

@@ -130,9 +130,7 @@ impl Engine {
         let beyond = (units + edit.marks.restocked).min(0);
         let may_be_order = units < beyond
             && self.change_listing(id, |listing| listing.excuse(beyond)) == Some(true);
-        if may_be_order && self.data.edit_mode(key.channel()) == EditMode::Overwrite
-            || self.await_late_order(id, edit)
-        {
+        if may_be_order && self.data.edit_mode(key.channel()) == EditMode::Overwrite {
             return;
         }
         self.confirm_writer(key.channel(), &listing, units);
@@ -141,22 +139,6 @@ impl Engine {
             return self.evaluate_edit(work, id, &listing, edit);
         }
         self.record_drift_once(work, id, units);
-    }
-
-    /// Keeps a decrease off sale if its channel may still list an order. Returns true if it waits.
-    /// An accepted edit needs no wait, because a late order replaces its adjustment.
-    fn await_late_order(&mut self, id: &ListingId, edit: Edit) -> bool {
-        if self.before_0_5() {
-            return false;
-        }
-        let now = self.data.now;
-        let may_be_late = self.data.channels.get(id.channel()).is_some_and(|channel| {
-            channel.definition.capabilities().may_list_late
-                && channel.definition.edit_mode() != EditMode::Accept
-                && !channel.second_writer.fell_within(channel.order_timeout_ms(), now)
-        });
-        may_be_late
-            && self.change_listing(id, |listing| listing.await_late_order(edit, now)) == Some(true)
     }
 
     /// Records a drift unless the listing has an equal one. A second writer repeats the same

@@ -77,11 +77,11 @@ impl Engine {
         let times = listings.flat_map(|listing| {
             let (known_at, found) =
                 (listing.known_at(), listing.discrepancy.unexplained().found().to_vec());
-            found.into_iter().flat_map(move |Difference { since, origin, marks, .. }| {
+            found.into_iter().flat_map(move |Difference { since, origin, .. }| {
                 let first = if origin.is_hidden() { max } else { limits::ASKED_AFTER_MS };
                 // A poll does not end a difference that awaits a reading, so another poll follows
                 // the reading.
-                [since + first, since + listed, known_at.max(since + listed), marks.listed_by]
+                [since + first, since + listed, known_at.max(since + listed)]
             })
         });
         let times = times.chain(self.restored_at(channel)).chain([channel_state.erp.poll_at]);

@@ -475,25 +475,3 @@ fn the_count_of_sales_finds_a_purchase_that_a_push_overwrote() {
         assert_eq!((shops.shown(), shops.waiting()), ([29; 2], vec![]));
     }
 }
-
-// A poll after 3 minutes would put the sold units back on sale.
-#[test]
-fn an_order_that_amazon_lists_late_stays_off_sale() {
-    for (end, left) in [("listed", 18), ("pushed", STOCK), ("never listed", STOCK)] {
-        let mut shops = Shops::new("amazon", Overwrite, Mode::Shared);
-        shops.sell(2);
-        shops.pass(1);
-        for minutes in [4, 50] {
-            shops.pass(minutes * MINUTE_MS);
-            shops.end_poll("a");
-            assert_eq!((shops.shown(), shops.waiting()), ([18; 2], vec![]));
-        }
-        match end {
-            "listed" => shops.deliver_orders(),
-            "pushed" => shops.push(Some(SKU), None),
-            _ => shops.pass(7 * MINUTE_MS),
-        }
-        shops.end_poll("a");
-        assert_eq!(shops.shown(), [left; 2], "{end}");
-    }
-}

@@ -12,8 +12,6 @@ pub struct Capabilities {
     pub shows_on_hand: bool,
     /// It has orders and stock in one database, so it lists an order as soon as it takes its units.
     pub lists_at_once: bool,
-    /// It sometimes lists an order much later than usual.
-    pub may_list_late: bool,
     /// It lists a purchase only once it is paid.
     pub lists_when_paid: bool,
     /// It holds units for unpaid orders, which no reading shows.
@@ -42,7 +40,7 @@ impl Capabilities {
     pub fn of(kind: &str) -> Self {
         let none = Self::default();
         match kind {
-            "amazon" => Self { may_list_late: true, fulfilled_numbers: &[&[3, 7, 7]], ..none },
+            "amazon" => Self { fulfilled_numbers: &[&[3, 7, 7]], ..none },
             // Midnight in California, or an hour after it in summer.
             "ebay" => Self { lists_when_paid: true, quota_day_begins_ms: 8 * HOUR_MS, ..none },
             // Odoo has one database too. But another channel may report its shipments minutes later, and its quantity

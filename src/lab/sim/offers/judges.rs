@@ -9,8 +9,8 @@ use super::warehouses::Layout;
 const LISTED_WITHIN_MS: u64 = 240_000;
 /// The minute until the next poll, the seconds until an order is listed, and those of the poll and the push.
 const POLLED_WITHIN_MS: u64 = 70_000;
-/// The marketplaces that list a purchase late or only once it is paid, and the milliseconds for which it is awaited.
-const LIST_LATE: [(&str, u64); 2] = [("amazon", 3_600_000), ("ebay", 3_600_000)];
+/// The marketplace that lists a purchase only once it is paid, and the time in milliseconds that buyers have.
+const LISTS_ONCE_PAID: (&str, u64) = ("ebay", 3_600_000);
 
 /// The judges of one run.
 pub(super) struct Judges {
@@ -47,9 +47,8 @@ fn judge(
     for kind in KINDS.iter().filter(|kind| !are_meant(kind)) {
         judge.lists_within(kind.name, LISTED_WITHIN_MS);
     }
-    for (name, within) in LIST_LATE {
-        judge.lists_within(name, within);
-    }
+    let (name, within) = LISTS_ONCE_PAID;
+    judge.lists_within(name, within);
     for (item, units) in opening {
         let stock = layout.opening(item, *units);
         judge.stock(item, stock.first().map_or(0, |(_, units)| *units));

@@ -66,9 +66,6 @@ pub struct EditMarks {
     pub is_inexact: bool,
     /// The reason to ask a person instead of accepting the edit.
     pub uncertainty: Option<EditUncertainty>,
-    /// A poll that began before this time is no evidence. 0 unless the units wait for a late order.
-    #[serde(with = "formats::since_5")]
-    pub listed_by: Millis,
 }
 
 /// The sum of a listing's differences that no order explained in time.
@@ -80,8 +77,6 @@ pub struct Edit {
     pub found_at: Millis,
     /// The merged marks of the differences.
     pub marks: EditMarks,
-    /// True if a poll ended the wait.
-    pub is_polled: bool,
 }
 
 impl Edit {
@@ -96,7 +91,7 @@ impl Edit {
             uncertainty: old.uncertainty.or(new.uncertainty),
             ..new
         };
-        Self { units: self.units + later.units, found_at: later.since, marks, ..self }
+        Self { units: self.units + later.units, found_at: later.since, marks }
     }
 
     /// The units by which somebody changed the quantity.

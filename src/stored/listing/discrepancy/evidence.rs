@@ -3,8 +3,7 @@
 //! Units whose deadline passes become *overdue*: they stay off sale, and have no timer.
 
 use crate::Millis;
-use crate::limits::{LISTED_LATE_MS, LISTED_WITHIN_MS, UNEXPLAINED_KEEP_MS};
-use crate::listing::{Difference, DifferenceOrigin, Edit, EditMarks, Listing, Purchase};
+use crate::listing::{Difference, DifferenceOrigin, Edit, Listing, Purchase};
 
 /// The reason to end a difference or a draft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,30 +95,9 @@ impl Listing {
             if self.has_cancelled_purchases() { Evidence::Order } else { Evidence::Poll };
         // A failed listing may never get its reading.
         let awaits_reading = self.awaits_reading();
-        let edit = self.discrepancy.unexplained.end(evidence, |found| {
-            let is_listed = found.marks.listed_by.saturating_sub(LISTED_WITHIN_MS) <= through;
-            is_listed && found.since <= through && (found.is_overdue() || !awaits_reading)
-        })?;
-        Some(Edit { is_polled: true, ..edit })
-    }
-
-    /// Lets a decrease that a poll has ended wait once more, for an order that is listed late.
-    /// Returns false if it does not wait.
-    pub fn await_late_order(&mut self, edit: Edit, now: Millis) -> bool {
-        let listed_by = edit.found_at + LISTED_LATE_MS;
-        let is_written = self.discrepancy.overwrite.is_some_and(|last| last.is_proven(now));
-        let may_be_sold = edit.units < 0 && !is_written && !self.discrepancy.uncounted;
-        let waits = may_be_sold && edit.is_polled && edit.marks.listed_by == 0 && now < listed_by;
-        if waits {
-            self.discrepancy.unexplained.add(Difference {
-                units: edit.units,
-                since: now,
-                until: listed_by + UNEXPLAINED_KEEP_MS,
-                marks: EditMarks { listed_by, ..edit.marks },
-                ..Difference::default()
-            });
-        }
-        waits
+        self.discrepancy.unexplained.end(evidence, |found| {
+            found.since <= through && (found.is_overdue() || !awaits_reading)
+        })
     }
 
     /// Ends the ordinary wait of the differences found up to `found_by`, because a person asks for a
