@@ -18,12 +18,16 @@ fn a_removal_lowers_an_uncounted_listing() {
     assert_eq!(kept.state.data().allocation("woo", "NEW").unwrap().desired, 10);
 }
 
-// A shop that no longer responds would be leaving for ever. One that is only slow must not be given up.
+// A shop that no longer responds may still sell. Logs of release 0.4 must replay with its time limit.
 #[test]
-fn a_removal_ends_a_day_after_its_last_progress() {
+fn only_release_0_4_ends_a_removal_a_day_after_its_last_progress() {
     let slow = "channel woo main; stocked C 5 woo; stocked D 5 woo; remove woo; wait 1000m; sync woo C 5; wait 1000m";
-    assert!(has_woo(slow));
-    assert!(!has_woo(&format!("{slow}; wait 500m")));
+    assert!(has_woo(&format!("{slow}; wait 500m")));
+    for (wait, stays) in [("1m", true), ("500m", false)] {
+        let script = format!("rules 0.4; {slow}; wait {wait}");
+        let node = played(script.split("; ").map(String::from));
+        assert_eq!(node.state.data().channels.contains_key("woo"), stays);
+    }
 }
 
 // The listings that the first step of the removal had not reached could still be set to 0.
