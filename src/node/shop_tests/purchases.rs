@@ -42,6 +42,7 @@ async fn reaches(log: &FakeCluster, shop: &Shop, expected: [i64; 2]) {
 #[tokio::test]
 async fn an_edit_is_overwritten_and_unpaid_purchases_wait() {
     for seller_hub in [BTreeSet::from([101]), BTreeSet::new()] {
+        let needs_call = seller_hub.is_empty();
         let shop = open(ShopKind::Ebay, |options| {
             options.items = vec![ShopItem { sku: "TEE".into(), listing: 101, units: 5 }];
             options.parents.clear();
@@ -71,6 +72,14 @@ async fn an_edit_is_overwritten_and_unpaid_purchases_wait() {
         shop.pay(paid).unwrap();
         super::sales::hear(&log, &shop.place("TEE").listing, 1);
         reaches(&log, &shop, [18, 0]).await;
+
+        if needs_call {
+            // No reading lacks an overwritten purchase. Only the count that follows the push reveals it.
+            shop.check_out(&[("TEE", 1)]).unwrap();
+            shop.set_available("TEE", 18).unwrap();
+            log.adjust("TEE", 5 - 18);
+            reaches(&log, &shop, [4, 1]).await;
+        }
         shutdown.cancel();
         running.await.unwrap();
         shop.shutdown().await;

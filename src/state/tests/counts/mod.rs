@@ -199,15 +199,21 @@ fn the_count_of_an_erp_has_its_time() {
     }
 }
 
-// An old file or the next run of a feed would put units on sale that nobody has found.
-#[test]
-fn only_a_new_count_releases_units_cancelled_as_out_of_stock() {
-    let mut ledger = counted(Node::default());
+/// Cancels an order of 2 `MUG` for lack of stock. Returns the time at which it was placed.
+fn cancel_as_out_of_stock(ledger: &mut Warehouse) -> u64 {
     let (before, version) = (ledger.moment(), ledger.moment());
     ledger.report("shop", common::image("1", before, &[("L", Some("MUG"), 2)]));
     ledger.report("shop", common::image("1", version, &[("L", Some("MUG"), 0)]));
     let lines = vec![("L".into(), 2)];
     ledger.report("shop", Fact::OutOfStock { order: "1".into(), version, lines });
+    before
+}
+
+// An old file or the next run of a feed would put units on sale that nobody has found.
+#[test]
+fn only_a_new_count_releases_units_cancelled_as_out_of_stock() {
+    let mut ledger = counted(Node::default());
+    let before = cancel_as_out_of_stock(&mut ledger);
     ledger.count("MUG", 9, Some(before)).unwrap();
     ledger.feed = Some("supplier".into());
     for units in [9, 9, 8] {
@@ -217,4 +223,20 @@ fn only_a_new_count_releases_units_cancelled_as_out_of_stock() {
     ledger.feed = None;
     ledger.count_now("MUG", 8);
     assert_eq!(ledger.level("MUG").available(), 8);
+}
+
+// A count from before the cancellation, or one that repeats the ledger, has not found the units.
+#[test]
+fn only_a_new_quantity_of_an_erp_releases_units_cancelled_as_out_of_stock() {
+    for (on_hand, is_later, available) in [(9, true, 7), (9, false, 5), (7, true, 5)] {
+        let mut ledger = counted(Node::default());
+        ledger.count_now("MUG", on_hand);
+        let definition = Definition { pushes: false, ..Definition::new("odoo", "main") };
+        ledger.apply(Command::PutChannel { name: "erp".into(), definition });
+        let before = cancel_as_out_of_stock(&mut ledger);
+        let at = if is_later { ledger.moment() } else { before };
+        count_in_erp(&mut ledger, at);
+        let level = ledger.level("MUG");
+        assert_eq!((level.on_hand, level.available()), (7, available), "{on_hand}, {is_later}");
+    }
 }
