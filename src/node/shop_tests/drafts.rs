@@ -3,6 +3,7 @@
 use state::Command;
 use state::audit::AuditEvent;
 use state::command::{ApiRequest, CloseOrder, Fact};
+use state::ledger::MovementKind;
 use state::limits::{DAY_MS, MINUTE_MS};
 use state::listing::Class;
 use state::order::{CloseAs, LineImage};
@@ -231,7 +232,7 @@ async fn a_transfer_that_has_left_stays_off_sale_until_it_is_recorded() {
     store.reaches([4, 0, 4]).await;
     store.log.adjust("MUG", -4);
     store.reaches([4, 0, 0]).await;
-    assert_eq!(store.shop.told("MUG"), [10]);
+    assert_eq!(store.shop.told("MUG"), [10, 4], "the first push, and the quantity set by hand");
 }
 
 // Units that the store never stops committing would stay off sale for ever.
@@ -247,4 +248,22 @@ async fn a_person_releases_a_draft() {
     store.read();
     store.poll();
     store.reaches([8, 0, 0]).await;
+}
+
+// The units would stay deducted twice, and an alert would ask to record them again.
+#[tokio::test]
+async fn a_transfer_that_was_recorded_before_it_left_needs_no_person() {
+    let store = Store::start(EditMode::Overwrite).await;
+    store.order_and_draft().await;
+    store.log.apply(Command::PutLocations(vec!["main".into(), "north".into()]));
+    let mut transfer = store.log.movement(MovementKind::Transfer, "MUG", 3);
+    transfer.to_location = Some("north".into());
+    store.log.record(&[transfer]);
+    store.reaches([1, 4, 0]).await;
+    store.shop.hold("MUG", 1).unwrap();
+    store.shop.set_available("MUG", 1).unwrap();
+    store.read();
+    store.reaches([1, 1, 3]).await;
+    store.poll();
+    store.reaches([4, 1, 0]).await;
 }

@@ -392,8 +392,13 @@ impl Engine {
             if is_unrelated {
                 continue;
             }
-            let rest = self.explain_by_movement(&id, units);
-            self.data.drifts_mut().explain(&id, rest.unwrap_or(0), None, 0);
+            let rest = self.explain_by_movement(&id, units).unwrap_or(0);
+            let open = self.data.drifts_mut().explain(&id, rest, None, 0);
+            if movement.kind == MovementKind::Transfer
+                && self.data.listing_at(&id).is_some_and(|listing| listing.range.drafts() > 0)
+            {
+                self.change_listing(&id, |listing| listing.range.record_transfer(-open));
+            }
         }
     }
 

@@ -111,9 +111,10 @@ impl Listing {
         })
     }
 
-    /// Keeps the units of an ended decrease off sale as far as they were drafts. Returns the rest.
+    /// Keeps the former drafts of an ended decrease off sale, unless their transfer is recorded. Returns the other units.
     pub fn hold_transferred(&mut self, edit: Edit) -> Edit {
-        let units = self.range.take_departed(-edit.units);
+        let departed = self.range.take_departed(-edit.units);
+        let units = departed - self.range.take_recorded(departed);
         if units > 0 {
             self.discrepancy.clear_overwrite();
             self.discrepancy.unexplained.add(Difference {
@@ -124,7 +125,7 @@ impl Listing {
                 ..Difference::default()
             });
         }
-        Edit { units: edit.units + units, ..edit }
+        Edit { units: edit.units + departed, ..edit }
     }
 
     /// Returns the missing units and drafts found up to `found_by` to sale, because a person says so.

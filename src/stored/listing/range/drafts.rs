@@ -32,6 +32,8 @@ pub struct CommittedUnits {
     hidden_until: Millis,
     /// Former drafts that are now missing. Unless a poll finds their order, they were transferred.
     departed: i64,
+    /// Drafts and departed units that a transfer in the ledger may already include.
+    recorded: i64,
     /// An order that was placed up to this time may be among the drafts.
     found_at: Millis,
     /// A poll has looked for the orders of units that went missing up to this time.
@@ -63,6 +65,12 @@ impl CommittedUnits {
         }
         self.drafts -= units;
         units
+    }
+
+    /// Forgets the departed units beyond those that are still `missing`.
+    fn limit_departed(&mut self, missing: i64) {
+        self.departed = self.departed.min(missing.max(0));
+        self.recorded = self.recorded.min(self.drafts + self.departed);
     }
 
     /// Adds the units of an order.
@@ -102,10 +110,23 @@ impl ExpectedRange {
         }
     }
 
+    /// Notes a transfer out of the ledger's location. The drafts stay, because they may be other units.
+    pub fn record_transfer(&mut self, units: i64) {
+        self.committed.recorded += units.clamp(0, self.committed.drafts);
+        self.committed.limit_departed(i64::MAX);
+    }
+
     /// Returns the former drafts among `missing` units, and forgets them.
     pub(crate) fn take_departed(&mut self, missing: i64) -> i64 {
         let units = missing.clamp(0, self.committed.departed);
         self.committed.departed -= units;
+        units
+    }
+
+    /// Returns the `departed` units whose transfer the ledger already has, and forgets them.
+    pub(crate) fn take_recorded(&mut self, departed: i64) -> i64 {
+        let units = departed.min(self.committed.recorded);
+        self.committed.recorded -= units;
         units
     }
 
@@ -231,6 +252,9 @@ impl Listing {
     /// Divides the committed units of a reading, before it is compared. Known orders have `ordered` of them.
     pub fn divide_committed(&mut self, reading: CommittedReading, ordered: i64, now: Millis) {
         let (unordered, newer) = (reading.committed - ordered, self.range.since_request.sold);
+        // An order may have explained departed units since the last reading.
+        let earlier = self.discrepancy.unexplained();
+        self.range.committed.limit_departed(earlier.gone_after(0) - earlier.purchased());
         self.range.end_uncommitted(reading, unordered);
         let (mut units, lacking) = (self.range.committed, self.range.lacking(reading.shown));
         if units.is_due {
@@ -250,7 +274,7 @@ impl Listing {
         let raise = pushed.zip(self.range.shown).map_or(0, |(to, from)| (to - from).max(0));
         let unexplained = self.discrepancy.unexplained();
         let gone = unexplained.gone_after(0) - unexplained.purchased() + (lacking + raise).max(0);
-        units.departed = units.departed.min(gone.max(0));
+        units.limit_departed(gone);
         let spare = (unordered - units.drafts - units.foreign - gone).max(0);
         let regained = spare.min(units.hidden);
         // Open sales that were taken from these drafts never were among them.
