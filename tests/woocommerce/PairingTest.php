@@ -59,16 +59,14 @@ final class PairingTest extends PluginCase {
 	 *           ["http://[::1]:8080", true]
 	 *           ["http://stockraft:8080", true]
 	 */
-	public function test_a_new_address_is_encrypted_or_private( string $url, bool $is_accepted ): void {
+	public function test_plain_http_works_with_a_warning_unless_it_is_private( string $url, bool $is_private ): void {
 		site()->node = fn () => array( 200, json_encode( array( 'result' => 'noted', 'urls' => array( $url ) ) ) );
 		Client::paired()->status( true, true );
-		$this->assertSame( $is_accepted, isset( Client::paired()->latencies()[ $url ] ) );
-		$code = self::code( array( 'urls' => array( $url ) ) );
-		Pairing::save( $code );
-		$this->assertNotNull( Pairing::load(), 'an update keeps the pairing' );
+		$this->assertArrayHasKey( $url, Client::paired()->latencies() );
 		Pairing::erase();
-		$this->submit( array( 'code' => $code ) );
-		$this->assertSame( $is_accepted, (bool) Pairing::load() );
+		$page = $this->submit( array( 'code' => self::code( array( 'urls' => array( $url ) ) ) ) );
+		$this->assertNotNull( Pairing::load() );
+		$this->assertSame( ! $is_private, str_contains( $page, "unencrypted to $url" ) );
 	}
 
 	public function test_the_status_has_the_version_of_the_header_and_the_readme(): void {

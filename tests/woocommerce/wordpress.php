@@ -89,7 +89,8 @@ function wp_remote_retrieve_response_code( array $response ) { return $response[
 function wp_remote_retrieve_body( array $response ) { return $response[1]; }
 function fastcgi_finish_request() { site()->page_sent = true; }
 
-function __( string $text, string $domain ) { return 'stockraft' === $domain ? $text : throw new Error( 'foreign text domain' ); }
+/** A buyer's refusal needs WooCommerce's translations. All other texts are the plugin's own. */
+function __( string $text, string $domain ) { return ( str_starts_with( $text, 'Sorry,' ) ? 'woocommerce' : 'stockraft' ) === $domain ? $text : throw new Error( 'wrong text domain' ); }
 function esc_html( string $text ) { return htmlspecialchars( $text ); }
 function esc_html__( string $text ) { return esc_html( $text ); }
 function esc_html_e( string $text ) { echo esc_html( $text ); }

@@ -170,16 +170,18 @@ final class Checkout {
 		}
 	}
 
-	/** Returns the message for a refused buyer. */
+	/** Returns the message of WooCommerce's own stock check. Its text domain has the translations. */
 	private static function refusal( WC_Order $order, mixed $lacking ): string {
 		$product   = wc_get_product( (int) ( $lacking['listing'] ?? 0 ) );
 		$name      = $product ? $product->get_name() : current( $order->get_items() )->get_name();
 		$available = (int) ( $lacking['available'] ?? 0 );
-		$format    = $available > 0
+		// phpcs:disable WordPress.WP.I18n.TextDomainMismatch -- Buyers need WooCommerce's translations of its own messages.
+		$format = $available > 0
 			/* translators: 1: product name, 2: quantity in stock */
-			? __( 'Sorry, there is not enough stock of "%1$s" (%2$s available). Please order fewer.', 'stockraft' )
+			? __( 'Sorry, we do not have enough "%1$s" in stock to fulfill your order (%2$s available). We apologize for any inconvenience caused.', 'woocommerce' )
 			/* translators: %s: product name */
-			: __( 'Sorry, "%s" is not in stock. Please order without it.', 'stockraft' );
+			: __( 'Sorry, "%s" is not in stock. Please edit your cart and try again. We apologize for any inconvenience caused.', 'woocommerce' );
+		// phpcs:enable
 		return sprintf( $format, $name, $available );
 	}
 }

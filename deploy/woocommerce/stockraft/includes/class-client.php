@@ -100,8 +100,8 @@ final class Client {
 			return $response;
 		}
 		delete_option( 'stockraft_failures' );
-		$learned = array_filter( Pairing::valid_urls( $response['urls'] ?? null ), array( Pairing::class, 'is_secure' ) );
-		$all     = array_fill_keys( array_merge( $this->pairing->urls, $learned ), self::UNKNOWN_MS );
+		$urls = array_merge( $this->pairing->urls, Pairing::valid_urls( $response['urls'] ?? null ) );
+		$all  = array_fill_keys( $urls, self::UNKNOWN_MS );
 		update_option( 'stockraft_latencies', array_intersect_key( $this->latencies(), $all ) + $all, false );
 		if ( is_array( $response['original_keys'] ?? null ) ) {
 			update_option( 'stockraft_original_keys', $response['original_keys'], false );

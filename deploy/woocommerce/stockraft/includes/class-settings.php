@@ -98,12 +98,6 @@ final class Settings {
 		if ( ! $pairing ) {
 			return new WP_Error( 'malformed', __( 'This is not a pairing code. Copy the whole code from the Stockraft console.', 'stockraft' ) );
 		}
-		foreach ( $pairing->urls as $url ) {
-			if ( ! Pairing::is_secure( $url ) ) {
-				/* translators: %s: a web address */
-				return new WP_Error( 'insecure', sprintf( __( 'Orders would be sent unencrypted to %s. Give Stockraft an HTTPS address, and copy the code again.', 'stockraft' ), $url ) );
-			}
-		}
 		Pairing::erase();
 		$response = ( new Client( $pairing ) )->status( true, (bool) Reporter::finisher() );
 		if ( is_wp_error( $response ) ) {
@@ -124,6 +118,12 @@ final class Settings {
 		} else {
 			/* translators: %s: an error message */
 			self::notice( 'error', sprintf( __( 'Checkouts proceed without a check: %s', 'stockraft' ), $reason ) );
+		}
+		foreach ( array_keys( $client->latencies() ) as $url ) {
+			if ( ! Pairing::is_secure( $url ) ) {
+				/* translators: %s: a web address */
+				self::notice( 'warning', sprintf( __( 'Orders are sent unencrypted to %s. Give Stockraft an HTTPS address, and pair the shop again.', 'stockraft' ), $url ) );
+			}
 		}
 		if ( ! Reporter::finisher() ) {
 			self::notice( 'info', __( 'Stockraft polls this shop for orders. Instant reports need PHP-FPM or LiteSpeed.', 'stockraft' ) );
