@@ -58,7 +58,7 @@ impl Engine {
         let head = (order, version, is_complete);
         let selected = self
             .with_untracked(&order_id, lines, stated)
-            .or_else(|| self.without_undeducted(&order_id, lines, stated));
+            .or_else(|| self.hold_undeducted(work, &order_id, version, lines, stated));
         if let Some(lines) = selected {
             return self.merge_image(work, cause, head, &lines, traits);
         }

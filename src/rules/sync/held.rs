@@ -5,6 +5,8 @@
 //! units and 2 held in shop A, A is set to 10 and the other shops to 8.
 //!
 //! A hold ends with the next version of its order, or when the channel's own time limit has passed.
+//!
+//! A line that was added to a paid order is held in the same way until the shop deducts it.
 
 use alloc::vec::Vec;
 
@@ -49,6 +51,27 @@ impl Engine {
             channel_hold.filter(|hold| hold.version == version).map_or(until, |hold| hold.until);
         self.put_hold(work, key, ChannelHold { version, until, units });
         Ok(())
+    }
+
+    /// Holds lines of a paid order until its next image, which may have the same version.
+    pub(crate) fn hold_lines(
+        &mut self,
+        work: &mut Work,
+        key: &OrderId,
+        version: u64,
+        lines: Vec<LineImage>,
+    ) {
+        self.release_hold(work, key);
+        let mut units = Vec::new();
+        for LineImage { listing, sku, quantity, .. } in lines {
+            let holder = self.holder(&key.channel, &UnpaidLine { listing, sku, quantity });
+            units.extend(holder.map(|id| (id, quantity)));
+        }
+        if !units.is_empty() && self.data.held.len() < limits::UNPAID_ORDERS_MAX {
+            let until = work.stamp.now + limits::RESERVATION_TTL_MAX_MS;
+            let hold = ChannelHold { version: version.saturating_sub(1), until, units };
+            self.put_hold(work, key.clone(), hold);
+        }
     }
 
     /// Stores the hold of an order that has none.

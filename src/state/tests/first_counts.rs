@@ -212,6 +212,24 @@ fn only_an_added_line_waits_for_its_deduction() {
     }
 }
 
+// The shop may never deduct a line that a plugin adds, so other shops would sell its units again.
+#[test]
+fn an_undeducted_line_is_off_sale_in_other_shops() {
+    let added = "undeducted 1 v2 L1=MUG?1*1 L2=MUG?1*3";
+    for (next, held, offered) in [
+        (added, 3, 6),
+        ("whole 1 v1 L1=MUG?1*1", 3, 6),
+        ("whole 1 v2 L1=MUG?1*1 L2=MUG?1*3", 0, 6),
+        ("whole 1 v3 L1=MUG?1*1", 0, 9),
+    ] {
+        let node = play(&format!(
+            "SHOPS; receipt MUG 10; deliver a 1 | product 1 v1 1=MUG,own; deliver b 2 | product 1 v1 1=MUG,own; \
+             sync MUG; deliver a 3 | whole 1 v1 L1=MUG?1*1 | {added}; deliver a 4 | {next}"
+        ));
+        assert_eq!((node.state.counts("a").held, target(&node, "b")), (held, offered), "{next}");
+    }
+}
+
 // A shop that was only watched lowered the live one: by its orders, its holds and its share.
 #[test]
 fn a_connecting_shop_changes_no_other() {

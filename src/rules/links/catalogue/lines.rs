@@ -135,14 +135,16 @@ impl Engine {
         (all.len() > lines.len()).then_some(all)
     }
 
-    /// The lines of an image without those that were added to a recorded sale and are still
-    /// [undeducted](OrderTraits::undeducted); `None` if it has no such line. A push would take their units off the listing,
-    /// and the shop would then take them again.
+    /// Holds the lines that were added to a recorded sale and are still [undeducted](OrderTraits::undeducted). Returns the
+    /// image's other lines, or `None` if no line waits. As a sale, their units would come off the listing by a push, and
+    /// again by the shop.
     ///
     /// An order's first lines and untracked listings do not wait, because the shop may never deduct them.
-    pub(crate) fn without_undeducted(
-        &self,
+    pub(crate) fn hold_undeducted(
+        &mut self,
+        work: &mut Work,
         order_id: &OrderId,
+        version: u64,
         lines: &[LineImage<impl Text>],
         traits: &OrderTraits,
     ) -> Option<Vec<LineImage>> {
@@ -164,8 +166,14 @@ impl Engine {
                     Some(Tracking::Own | Tracking::Parent(_))
                 )
         };
-        let rest: Vec<_> = lines.iter().map(owned_line).filter(|line| !waits(line)).collect();
-        (rest.len() < lines.len()).then_some(rest)
+        let (waiting, rest): (Vec<_>, Vec<_>) = lines.iter().map(owned_line).partition(waits);
+        if waiting.is_empty() {
+            return None;
+        }
+        if version >= order.version() {
+            self.hold_lines(work, order_id, version, waiting);
+        }
+        Some(rest)
     }
 
     /// Lets the lines that wait for an id go on.
