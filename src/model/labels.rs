@@ -4,11 +4,12 @@
 //! label of its field instead.
 
 /// The labels of fields that are the same wherever they appear.
-const LABELS: [(&str, &str); 15] = [
+const LABELS: [(&str, &str); 16] = [
     ("api.location_id", "Channel location ID"),
     ("api.refresh_token", "Refresh token"),
     ("api.ru_name", "RuName"),
     ("api.seller_id", "Merchant token"),
+    ("api.sells_online", "Sells online"),
     ("api.version", "API version"),
     ("credential_ends", "Expiry date"),
     ("failover_after", "Webhook failover delay"),

@@ -24,6 +24,8 @@ pub struct ApiConfig {
     /// Shopify, Odoo, Walmart, generic: the location whose quantity is set, for listings whose mapping names none.
     /// `gid://shopify/Location/…`, or the id of a `stock.location` or of a ship node.
     pub location_id: Option<String>,
+    /// Shopify: false if `location_id` is not meant to sell online. Audits then report no blocked listings.
+    pub sells_online: Option<bool>,
     /// `WooCommerce`: the consumer key, `ck_…`.
     pub consumer_key: Option<Secret>,
     /// `WooCommerce`: the consumer secret, `cs_…`.
@@ -101,11 +103,12 @@ impl ApiConfig {
     }
 
     /// Each key besides `base_url`, and whether it is set.
-    pub(crate) fn present(&self) -> [(&'static str, bool); 19] {
+    pub(crate) fn present(&self) -> [(&'static str, bool); 20] {
         [
             ("token", self.token.is_some()),
             ("version", self.version.is_some()),
             ("location_id", self.location_id.is_some()),
+            ("sells_online", self.sells_online.is_some()),
             ("consumer_key", self.consumer_key.is_some()),
             ("consumer_secret", self.consumer_secret.is_some()),
             ("client_id", self.client_id.is_some()),

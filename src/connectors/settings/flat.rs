@@ -48,10 +48,11 @@ const LISTS: [&str; 10] = [
     "sns.topics",
 ];
 /// Keys whose values are numbers, or true or false.
-const SCALARS: [&str; 14] = [
+const SCALARS: [&str; 15] = [
     "api.adds_reserved",
     "api.deducts_shipped",
     "api.rows_max",
+    "api.sells_online",
     "home",
     "odoo.customers",
     "odoo.deliveries",

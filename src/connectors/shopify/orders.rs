@@ -43,7 +43,7 @@ pub struct ShopifyOrders {
     /// Most orders on one page. Lowered if the store found a query too expensive.
     page: AtomicU32,
     pub(super) has_places: HasPlaces,
-    /// The number of `api.location_id`.
+    /// The number of `api.location_id`, unless `api.sells_online` is false.
     pub(super) main_location: Option<u64>,
     /// The reason why the store does not say from which places it ships.
     unplaced: Mutex<Option<String>>,

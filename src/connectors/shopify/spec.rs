@@ -37,6 +37,7 @@ static SPEC: KindSpec = KindSpec {
             "token_url",
             "version",
             "location_id",
+            "sells_online",
         ],
         api_version: Some(VERSION),
         api_retires: retires,
@@ -92,8 +93,10 @@ static SPEC: KindSpec = KindSpec {
     source: |channel, ledger| {
         let api = channel.api.as_ref()?;
         let mut orders = ShopifyOrders::new(ShopifySettings::of(api)?).ok()?;
-        orders.main_location =
-            api.location_id.as_deref().and_then(|id| id.rsplit('/').next()?.parse().ok());
+        if api.sells_online.unwrap_or(true) {
+            orders.main_location =
+                api.location_id.as_deref().and_then(|id| id.rsplit('/').next()?.parse().ok());
+        }
         Some(Box::new(ShopifySource(orders.placed(ledger.has_places))))
     },
     target: |channel| Some(Box::new(ShopifyClient::new(channel)?)),

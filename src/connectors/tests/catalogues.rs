@@ -391,6 +391,17 @@ fn a_merchants_choice_does_not_block_a_shopify_variant() {
     }
 }
 
+// Each product of a retail location would be a finding that nothing ends.
+#[tokio::test]
+async fn a_shopify_location_need_not_sell_online() {
+    let (shop, mut channel) = untidy(ShopKind::Shopify, 18, 4).await;
+    shop.set_blocked("S3", true).unwrap();
+    for (sells_online, is_blocked) in [(None, true), (Some(false), false)] {
+        channel.api.as_mut().unwrap().sells_online = sells_online;
+        assert_eq!(channel.source().unwrap().is_blocked("3").await, Ok(is_blocked));
+    }
+}
+
 // A hold would stay unnoticed until its listing is about to renew itself.
 #[tokio::test]
 async fn each_round_of_searches_finds_an_ebay_listing_on_hold() {

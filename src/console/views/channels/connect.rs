@@ -29,8 +29,9 @@ const COMMON_SETTINGS: [(&str, &str); 3] = [
     ("failover_after", "downtime until webhooks move to another server, such as 1m; 0s is never"),
 ];
 /// The settings under "More" that only some kinds have.
-const KIND_SETTINGS: [(&str, &str); 6] = [
+const KIND_SETTINGS: [(&str, &str); 7] = [
     ("api.location_id", "where quantities are set; a former location keeps selling what it shows"),
+    ("api.sells_online", "false if that location is only for retail"),
     ("api.version", "empty for the default"),
     ("sites", "that also send its webhooks, separated by commas"),
     ("orders.hold", "as set in the shop, such as 60m"),
