@@ -578,7 +578,7 @@ codes! {
         "Check the listing in the shop, and its link.";
     ListingBlocked = listing_blocked(channel, product, listing, expected): WrongQuantity, Warning, OpenSku,
         "Customers cannot buy {product} at {channel}, although it should offer {expected}.",
-        "Open the listing in the shop. If it is marked as out of stock, save it again. If it is blocked, fix the errors shown there. If its location takes no online orders, allow them, or set “Sells online” to false under “More” in the shop's settings.",
+        "Open the listing in the shop. If it is marked as out of stock, save it again. If it is blocked, fix the errors shown there. If its location takes no online orders, allow them, or set “Sells online” to false under “More” in the shop's connection.",
         "The setting is `api.sells_online`.";
     ListingUnknown = listing_unknown(channel, product, listing): Uncontrolled, Critical, LinkListings,
         "{channel} sells< {product} in> a listing that was not known here: {listing}.",
