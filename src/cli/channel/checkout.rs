@@ -36,12 +36,21 @@ pub(crate) async fn run(args: CheckoutArgs) -> Result<(), CommandError> {
         let details = fetch(&target, calls::get_checkout(&channel)).await?;
         show(&target, &details, |response| {
             vec![
-                headings(&["checkout", "last heard", "oversells prevented", "unchecked"]),
+                headings(&[
+                    "checkout",
+                    "last heard",
+                    "oversells prevented",
+                    "unchecked",
+                    "plugin",
+                    "update",
+                ]),
                 vec![
                     cell(&response.status),
                     cell(&response.heard_at),
                     cell(&response.oversells_prevented),
                     cell(&response.unchecked),
+                    cell(&response.plugin_version),
+                    cell(&response.plugin_update),
                 ],
             ]
         });

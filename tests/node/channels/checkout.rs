@@ -215,6 +215,9 @@ orders = { original_keys = ["_imported"] }
         let details = node.get(PATH).await;
         assert_eq!(details["plugin_version"].as_str(), is_valid.then_some(version));
         assert_eq!(details["plugin_update"].is_string(), is_offered, "{version}");
+        let table = run(node, &["channel", "checkout", "woo"]).await.unwrap();
+        assert_eq!(table.contains(version), is_valid, "{table}");
+        assert!(!is_offered || table.contains(&newest), "{table}");
     }
 }
 
