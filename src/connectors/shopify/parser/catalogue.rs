@@ -213,7 +213,7 @@ impl Variant {
             self.product.status.as_deref() == Some("ACTIVE") && self.product.published_at.is_some();
         let needs_units = self.inventory_item.tracked
             && !self.requires_components
-            && self.inventory_policy.as_deref().map(sells_at_zero) == Some(false);
+            && self.inventory_policy.as_deref().is_some_and(|policy| !sells_at_zero(policy));
         is_published
             && needs_units
             && self.sellable_online_quantity.is_some_and(|units| units <= 0)

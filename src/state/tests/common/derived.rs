@@ -89,7 +89,7 @@ impl<'de> Deserializer<'de> for &mut Generator {
     }
 
     serde::forward_to_deserialize_any! {
-        i8 i16 i32 u16 f32 f64 char bytes unit_struct tuple_struct identifier ignored_any
+        i8 i16 i32 u16 f32 f64 char bytes unit_struct identifier ignored_any
     }
 
     fn deserialize_unit<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
@@ -165,6 +165,15 @@ impl<'de> Deserializer<'de> for &mut Generator {
         visitor: V,
     ) -> Result<V::Value, Error> {
         visitor.visit_seq(self.items(count))
+    }
+
+    fn deserialize_tuple_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        count: usize,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        self.deserialize_tuple(count, visitor)
     }
 
     fn deserialize_struct<V: Visitor<'de>>(
