@@ -69,6 +69,16 @@ pub trait OrderSource: Send + Sync + 'static {
         self.changes(since_ms, page).await
     }
 
+    /// Returns true if [`changes`](Self::changes) omits an order for a while after each of its changes.
+    fn hides_changed_orders(&self) -> bool {
+        false
+    }
+
+    /// One page that includes the orders placed since a time, even if they have just changed.
+    async fn placed(&self, since_ms: u64, page: Option<&str>) -> Result<RecordsPage, ApiError> {
+        self.changes(since_ms, page).await
+    }
+
     /// Returns true if the polls alone use most of the pages of changes that the channel allows.
     fn has_scarce_pages(&self) -> bool {
         false

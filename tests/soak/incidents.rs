@@ -28,6 +28,7 @@ enum Incident {
     /// At a shop, from a minute of the phase.
     OutOfStock(ShopKind, u64),
     UnpaidPurchase,
+    ChangingOrder,
     Draft {
         is_paid: bool,
     },
@@ -39,7 +40,7 @@ enum Incident {
 }
 
 /// Each incident with its SKU, listing and stock. Multiples of 5 are listings of eBay's Inventory API.
-const INCIDENTS: [(Incident, &str, u64, Units); 13] = [
+const INCIDENTS: [(Incident, &str, u64, Units); 14] = [
     (Incident::OutOfStock(Amazon, 0), "OUT-OF-STOCK-AMAZON", 900_001, 1),
     (Incident::OutOfStock(Ebay, 1), "OUT-OF-STOCK-EBAY", 900_002, 1),
     (Incident::OutOfStock(Walmart, 2), "OUT-OF-STOCK-WALMART", 900_003, 1),
@@ -53,6 +54,7 @@ const INCIDENTS: [(Incident, &str, u64, Units); 13] = [
     (Incident::Blocked, "CANNOT-BE-BOUGHT", 900_011, 8),
     (Incident::Shipments, "WALMART-SHIPMENTS", 900_012, 20),
     (Incident::OrdersFail, "ORDERS-FAIL", 900_013, 8),
+    (Incident::ChangingOrder, "CHANGING-ORDER", 900_014, 3),
 ];
 
 /// The items that only incidents use.
@@ -84,6 +86,7 @@ async fn play(incident: Incident, mut story: Story<'_>, setup: Setup) -> Outcome
     let played = match incident {
         Incident::OutOfStock(kind, from) => out_of_stock(&mut story, kind, from).await,
         Incident::UnpaidPurchase => unpaid_purchase(&mut story).await,
+        Incident::ChangingOrder => changing_order(&mut story).await,
         Incident::Draft { is_paid } => draft(&mut story, is_paid, setup).await,
         Incident::OldQuantity => old_quantity(&mut story).await,
         Incident::LateUpdate => late_update(&mut story).await,
@@ -123,6 +126,20 @@ async fn unpaid_purchase(story: &mut Story<'_>) -> Result<(), ShopError> {
     shop.pay(order)?;
     story.step("paid", Effect { stock: 2, within: 0, until: END }).await;
     Ok(())
+}
+
+/// Each change hides an Amazon order from the list of changes for 2 minutes, so no poll of that list finds this one.
+async fn changing_order(story: &mut Story<'_>) -> Result<(), ShopError> {
+    let shop = story.shop(Amazon);
+    let order = shop.sell_one(story.sku(), 1)?;
+    let changes = async {
+        for _ in 0..12 {
+            tokio::time::sleep(Duration::from_millis(MINUTE)).await;
+            shop.pay(order)?;
+        }
+        Ok(())
+    };
+    join(changes, story.step("sold", Effect { stock: 2, within: PROMPT, until: 20 })).await.0
 }
 
 async fn draft(story: &mut Story<'_>, is_paid: bool, setup: Setup) -> Result<(), ShopError> {

@@ -42,7 +42,16 @@ impl AmazonOrders {
     /// One page of the orders changed since a time. `page` is the token of the previous page with the same `since_ms`,
     /// which is valid for a day. One call is allowed every three minutes, after a burst of twenty.
     pub async fn changes(&self, since_ms: u64, page: Option<&str>) -> Result<Bytes, ApiError> {
-        self.search(since_ms, None, page).await
+        self.search("lastUpdatedAfter", since_ms, None, page).await
+    }
+
+    /// Like [`changes`](Self::changes), for the orders placed since a time.
+    pub(super) async fn placed(
+        &self,
+        since_ms: u64,
+        page: Option<&str>,
+    ) -> Result<Bytes, ApiError> {
+        self.search("createdAfter", since_ms, None, page).await
     }
 
     /// Like [`changes`](Self::changes), without shipped and cancelled orders.
@@ -51,18 +60,19 @@ impl AmazonOrders {
         since_ms: u64,
         page: Option<&str>,
     ) -> Result<Bytes, ApiError> {
-        self.search(since_ms, Some(OPEN_STATUSES), page).await
+        self.search("lastUpdatedAfter", since_ms, Some(OPEN_STATUSES), page).await
     }
 
     async fn search(
         &self,
+        time_filter: &'static str,
         since_ms: u64,
         statuses: Option<&str>,
         page: Option<&str>,
     ) -> Result<Bytes, ApiError> {
         let call = || {
             let call = ApiCall::get(PATH)
-                .query("lastUpdatedAfter", &clock::rfc3339(since_ms))
+                .query(time_filter, &clock::rfc3339(since_ms))
                 .query("marketplaceIds", &self.marketplaces)
                 // Orders that Amazon ships move no stock here, and would use up the few pages that are allowed.
                 .query("fulfilledBy", "MERCHANT")

@@ -60,6 +60,15 @@ impl OrderSource for AmazonSource {
         Ok(RecordsPage { next: recent.next.map(|next| format!("{RECENT}{next}")), ..recent })
     }
 
+    /// A search ends 2 minutes before the request.
+    fn hides_changed_orders(&self) -> bool {
+        true
+    }
+
+    async fn placed(&self, since_ms: u64, page: Option<&str>) -> Result<RecordsPage, ApiError> {
+        within(poll::orders(&self.0.placed(since_ms, page).await?), PAGE)
+    }
+
     fn has_scarce_pages(&self) -> bool {
         true
     }

@@ -8,7 +8,7 @@ use state::command::origin::Lane;
 use state::command::{Delivery, Fact};
 use tokio::sync::watch;
 
-use crate::inbox::{Inbox, InboxError, RecordStore};
+use crate::inbox::{Inbox, InboxError, InboxPosition, RecordStore};
 use crate::planted::{self, Bug};
 use crate::queue::route::Router;
 use config::Ack;
@@ -76,6 +76,12 @@ impl<S: RecordStore> Intake<S> {
     /// use one lane, so a marker is committed only after its data, even if this node's disk is lost in between.
     pub async fn keep_in_order(&self, delivery: Delivery) -> Result<(), AcceptError> {
         self.keep_in(Lane::Urgent, delivery).await
+    }
+
+    /// Waits until all that [`keep_in_order`](Self::keep_in_order) has stored is committed.
+    pub async fn wait_committed(&self) {
+        let sequence = self.inbox.last_written(Lane::Urgent);
+        self.inbox.wait_committed(InboxPosition { lane: Lane::Urgent, sequence }).await;
     }
 
     async fn keep_in(&self, lane: Lane, delivery: Delivery) -> Result<(), AcceptError> {

@@ -540,12 +540,18 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
 
     /// Asks for the next page of a full poll and stores its records. Returns true if it was the last page.
     async fn next_page(&self, round: &mut PollRound) -> Result<bool, PollPause> {
-        let page = if round.skips_finished {
+        let page = if round.lists_placed {
+            self.source.placed(round.from, round.page.as_deref()).await
+        } else if round.skips_finished {
             self.source.first_changes(round.from, round.since, round.page.as_deref()).await
         } else {
             self.source.changes(round.from, round.page.as_deref()).await
         };
         if !self.keep_page(round, page).await? {
+            return Ok(false);
+        }
+        if self.may_lack_sale(round).await {
+            round.begin_placed();
             return Ok(false);
         }
         self.report_on_hand(round).await?;
@@ -555,6 +561,27 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         }
         self.metrics.polls.get_or_create(&metrics::of(&self.channel.name)).inc();
         Ok(true)
+    }
+
+    /// Returns true if the poll would return missing units to sale, although a recent change may hide their order.
+    async fn may_lack_sale(&self, round: &PollRound) -> bool {
+        let name = self.channel.name.as_str();
+        let returns_units = || {
+            self.cluster.read_state(|state| {
+                let missing = state.data().channels.get(name).zip(state.missing_since(name));
+                missing.is_some_and(|(channel, since)| {
+                    channel.definition.receives_pushes()
+                        && since + channel.lists_within_ms() <= round.committed
+                })
+            })
+        };
+        let may_hide = self.source.hides_changed_orders() && !round.lists_placed && !round.is_first;
+        if !may_hide || !returns_units() {
+            return false;
+        }
+        // The orders just read usually explain the units. A timeout only costs a call.
+        let _ = tokio::time::timeout(PROPOSE_TIMEOUT, self.intake.wait_committed()).await;
+        returns_units()
     }
 
     /// Stores the records of a page. Returns true if it was the last page of its poll.

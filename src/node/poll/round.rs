@@ -22,6 +22,8 @@ pub(super) struct PollRound {
     pub(super) is_first: bool,
     /// True if it may leave out the orders that were finished before the channel was connected.
     pub(super) skips_finished: bool,
+    /// True once it has read all changes, and lists the same time again by when the orders were placed.
+    pub(super) lists_placed: bool,
     /// The poll asks for changes since this time.
     pub(super) from: u64,
     /// When it began, by this node's clock.
@@ -49,6 +51,7 @@ impl PollRound {
             since,
             is_first: false,
             skips_finished: false,
+            lists_placed: false,
             from,
             began: now,
             committed: 0,
@@ -73,13 +76,20 @@ impl PollRound {
     /// Records that a page was stored. Returns true if it was the last. The last page stays the next one to ask for, in
     /// case the end of the poll cannot be recorded.
     pub(super) fn record_stored(&mut self, newest_ms: Option<u64>, next: Option<String>) -> bool {
-        self.newest = self.newest.max(newest_ms);
+        // Placed orders may have changes that are newer than others which are still unread.
+        self.newest = self.newest.max(newest_ms.filter(|_| !self.lists_placed));
         if next.is_none() {
             return true;
         }
         self.page = next;
         (self.delays, self.wait) = (0, Duration::ZERO);
         false
+    }
+
+    /// Continues with the first page of the placed orders.
+    pub(super) fn begin_placed(&mut self) {
+        (self.lists_placed, self.page, self.pages, self.delays) =
+            (true, None, PagesRead::default(), 0);
     }
 
     /// Puts the poll off: the channel limits it or does not answer, or its answer cannot be stored. The pause grows

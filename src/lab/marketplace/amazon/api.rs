@@ -291,7 +291,7 @@ impl AmazonDesk {
     }
 }
 
-/// Returns a page of orders, sorted by their last change, oldest first.
+/// Returns a page of orders, sorted by their creation or their last change, oldest first.
 fn search(
     options: &ShopOptions,
     call: &ShopCall,
@@ -318,28 +318,39 @@ fn search(
         let parsed = parsed.map_err(|_| invalid(&format!("{name} is not an ISO 8601 time.")))?;
         Ok(parsed.map(Timestamp::as_millisecond))
     };
+    let by_creation = call.param("createdAfter").is_some();
+    let (start, end) = if by_creation {
+        ("createdAfter", "createdBefore")
+    } else {
+        ("lastUpdatedAfter", "lastUpdatedBefore")
+    };
     let page = if let Some(token) = call.param("paginationToken") {
         SearchPage::read(token).ok_or_else(|| invalid("The paginationToken is not valid."))?
     } else {
-        let Some(after) = time("lastUpdatedAfter")? else {
-            return Err(invalid("lastUpdatedAfter is required here."));
+        let Some(after) = time("createdAfter")?.xor(time("lastUpdatedAfter")?) else {
+            return Err(invalid("Either createdAfter or lastUpdatedAfter is required."));
         };
-        let before = time("lastUpdatedBefore")?;
+        let before = time(end)?;
         if before.is_some_and(|before| before > newest || before < after) {
-            return Err(invalid(
-                "lastUpdatedBefore must be after lastUpdatedAfter and 2 minutes old.",
-            ));
+            return Err(invalid(&format!("{end} must be after {start} and 2 minutes old.")));
         }
         SearchPage { next: (after, 0), before: before.unwrap_or(newest) }
     };
-    let mut found =
-        book.modified_between(page.next, page.before).filter(|order| wanted(options, call, order));
+    let position = |order: &ShopOrder| {
+        (if by_creation { order.created_ms } else { order.modified_ms }, order.id)
+    };
+    let mut found: Vec<&ShopOrder> = book
+        .modified_between(page.next, Millis::MAX)
+        .filter(|order| (page.next..=(page.before, u64::MAX)).contains(&position(order)))
+        .collect();
+    found.sort_by_key(|order| position(order));
+    let mut found = found.into_iter().filter(|order| wanted(options, call, order));
     let orders: Vec<Value> =
         found.by_ref().take(max).map(|order| wire(options, call, order)).collect();
-    let next = found.next().map(|order| (order.modified_ms, order.id));
+    let next = found.next().map(position);
     let mut body = json!({
         "orders": orders,
-        "lastUpdatedBefore": written(options, page.before),
+        end: written(options, page.before),
     });
     if let (Some(body), Some(next)) = (body.as_object_mut(), next) {
         let token = SearchPage { next, ..page }.write();
