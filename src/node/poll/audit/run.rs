@@ -4,19 +4,22 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use state::audit::{
-    Audit, AuditEvent, AuditGap, AuditProgress, AuditReport, AuditStep, Defect, FindingSubject,
-    Findings, Obstacle, bound_findings,
+    Audit, AuditEvent, AuditGap, AuditProgress, AuditReport, AuditStep, Defect, Finding,
+    FindingSubject, Findings, Obstacle, bound_findings,
 };
 use state::limits::AUDIT_BATCH_MAX;
 use state::listing::Class;
 use state::{Id, Millis};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::suspect::{Suspect, Suspects};
 use super::{Auditor, Occasion, count};
 use crate::inbox::RecordStore;
 use crate::planted::{self, Bug};
 use crate::replica::cluster_view::ClusterView;
+
+/// The further looks of a scheduled audit at repairs that are under way. They cover a full poll and a late push.
+const FURTHER_PAUSES: [Duration; 10] = [Duration::from_secs(60); 10];
 
 /// The results of an audit so far.
 pub(super) struct AuditRun {
@@ -150,19 +153,35 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         for some in repairs.chunks(AUDIT_BATCH_MAX) {
             self.commit(AuditEvent::Repair(some.to_vec())).await;
         }
-        for pause in run.occasion.repair_pauses() {
+        let pauses = run.occasion.repair_pauses();
+        let further =
+            (run.occasion == Occasion::Schedule).then_some(FURTHER_PAUSES).into_iter().flatten();
+        for (look, pause) in pauses.into_iter().chain(further).enumerate() {
             if repairs.is_empty() {
                 return;
             }
             self.begin_step(AuditStep::Repair, repairs.len());
             sleep(pause).await;
+            let read_at = Instant::now();
             let names = repairs.iter().map(|(name, _)| name.clone());
             self.recheck_quantities(run, names.collect()).await;
             repairs.retain(|(name, _)| {
                 let finding = run.findings.get(&FindingSubject::Quantity(name.clone()));
-                finding.is_some_and(|finding| !finding.is_repaired)
+                finding.is_some_and(|finding| {
+                    !finding.is_repaired
+                        && (look + 1 < pauses.len() || self.is_being_raised(name, finding, read_at))
+                })
             });
         }
+    }
+
+    /// Returns true if a quantity is too low only until a poll ends, or the service applies a push.
+    fn is_being_raised(&self, name: &str, finding: &Finding, read_at: Instant) -> bool {
+        let is_waiting =
+            matches!(finding.defect, Defect::Quantity(Obstacle::AwaitsOrder | Obstacle::Queued));
+        finding.found < finding.expected
+            && (is_waiting
+                || self.poller.metrics.sent.explains(self.name, name, finding.found, read_at))
     }
 
     /// Reads listings with an open finding once, and brings each finding up to date. No call is spent on a listing whose
