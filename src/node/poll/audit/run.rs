@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use connectors::lagging::LAG;
 use state::audit::{
     Audit, AuditEvent, AuditGap, AuditProgress, AuditReport, AuditStep, Defect, Finding,
     FindingSubject, Findings, Obstacle, bound_findings,
@@ -179,8 +180,15 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
     fn is_being_raised(&self, name: &str, finding: &Finding, read_at: Instant) -> bool {
         let is_waiting =
             matches!(finding.defect, Defect::Quantity(Obstacle::AwaitsOrder | Obstacle::Queued));
+        // The sent pushes lack those without a response, and those of other nodes.
+        let listing = self.read_state(|state| state.data().listing(self.name, name));
+        let may_lag = listing.is_some_and(|listing| {
+            let age = Duration::from_millis(self.now().saturating_sub(listing.known_at()));
+            listing.push.in_flight().is_some() || age < LAG
+        });
         finding.found < finding.expected
             && (is_waiting
+                || may_lag && finding.defect == Defect::Quantity(Obstacle::NotApplied)
                 || self.poller.metrics.sent.explains(self.name, name, finding.found, read_at))
     }
 
