@@ -226,3 +226,60 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use parking_lot::Mutex;
+    use state::Command;
+    use state::allocation::Policy;
+    use state::channel::Definition;
+    use state::command::ListingSpec;
+    use state::ledger::MovementKind;
+    use tokio_util::sync::CancellationToken;
+
+    use super::*;
+    use crate::fakes::{CHANNEL, FakeCluster, FakeShop};
+    use crate::poll::audit::budget::CallBudget;
+
+    // The audit would blame the shop for a raise that is late, or that one reading lacks.
+    #[tokio::test(start_paused = true)]
+    async fn a_scheduled_audit_awaits_a_late_raise_and_its_reading() {
+        let (node, shop) = (FakeCluster::new(1_900_000_000_000), FakeShop::with(250, 0));
+        let definition = Definition { home: Some(1), ..Definition::new("shopify", "main") };
+        node.apply(Command::PutChannel { name: CHANNEL.into(), definition });
+        let policy = Policy { sku: "*".into(), ..Policy::default() };
+        node.apply(Command::PutPolicies { policies: vec![policy], replaces: None });
+        let spec = ListingSpec { id: "MUG".into(), ..ListingSpec::default() };
+        node.apply(Command::List(vec![("MUG".into(), CHANNEL.into(), spec)]));
+        node.record(&[node.movement(MovementKind::Receipt, "MUG", 4)]);
+        shop.lock().stock.set("MUG", 3);
+        tokio::spawn(node.clone().tick());
+
+        let channel: config::ChannelConfig =
+            toml::from_str("name = \"shop\"\nkind = \"shopify\"").unwrap();
+        let (mut poller, _inbox) = node.poller(channel.clone(), Box::new(shop.clone()));
+        poller.reader = Some(Box::new(shop.clone()));
+        let (lists, progress) = (Mutex::default(), Mutex::default());
+        let budget = Arc::new(CallBudget::new());
+        let auditor = Auditor { poller: &poller, name: CHANNEL, lists: &lists, budget, progress };
+        let subject = FindingSubject::Quantity("MUG".into());
+        let queued = Finding::new(Defect::Quantity(Obstacle::Queued), node.now());
+        let mut run = AuditRun::new(Occasion::Schedule, Findings::new(), node.now());
+        run.findings.insert(subject.clone(), Finding { found: 3, expected: 4, ..queued });
+        run.compared.insert("MUG".into());
+
+        // The raise is still queued at the look after 200 seconds. The next look reads the old quantity.
+        let raise = async {
+            sleep(Duration::from_secs(210)).await;
+            node.start_pusher(channel, Box::new(shop.clone()), CancellationToken::new());
+            for (pause, shown) in [(45, 3), (15, 4)] {
+                sleep(Duration::from_secs(pause)).await;
+                shop.lock().stock.set("MUG", shown);
+            }
+        };
+        tokio::join!(Box::pin(auditor.repair(&mut run)), raise);
+        assert!(run.findings[&subject].is_repaired, "{:?}", run.findings);
+    }
+}

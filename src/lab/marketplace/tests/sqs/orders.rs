@@ -194,6 +194,7 @@ async fn an_order_has_the_published_shape() {
     for query in [
         "",
         "?lastUpdatedAfter=yesterday",
+        "?lastUpdatedAfter=2026-01-01T00:00:00Z&createdAfter=2026-01-01T00:00:00Z",
         "?lastUpdatedAfter=2026-01-01T00:00:00Z&maxResultsPerPage=101",
     ] {
         let invalid = send(get(&account, &token, query)).await.unwrap();
@@ -224,6 +225,24 @@ async fn a_search_can_be_narrowed() {
     assert_eq!(count("fulfillmentStatuses=UNSHIPPED,SHIPPED").await, 1);
     assert_eq!(count("fulfillmentStatuses=UNSHIPPED&fulfillmentStatuses=PENDING").await, 3);
     assert_eq!(count("marketplaceIds=A1F83G8C2ARO7P").await, 0);
+}
+
+/// A change must not move an order out of a search by its date of purchase.
+#[tokio::test]
+async fn a_search_by_creation_finds_an_order_that_changed_later() {
+    let (account, _queue) = start(unlimited(seller())).await;
+    let order = account.sell(&[("SKU-1", 1)]).unwrap();
+    let token = token(&account).await;
+    let after = "2026-01-01T00:00:00Z";
+    soon(async { while search(&account, &token, after).await.0.is_empty() {} }).await;
+    let (_, before) = search(&account, &token, after).await;
+    soon(async { while search(&account, &token, after).await.1 == before {} }).await;
+    account.pay(order).unwrap();
+    for (filter, count) in [("created", 1), ("lastUpdated", 0)] {
+        let query = format!("?{filter}After={after}&{filter}Before={before}");
+        let response = send(get(&account, &token, &query)).await.unwrap();
+        assert_eq!(response.body["orders"].as_array().unwrap().len(), count, "{filter}");
+    }
 }
 
 /// A token opens the door for an hour and not longer; without one it stays shut.
