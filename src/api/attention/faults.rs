@@ -196,8 +196,7 @@ impl ErrorWatch<'_> {
 
     /// Returns true if a channel has confirmed too many sales late.
     fn is_late(&mut self, name: &str) -> bool {
-        let sales = self.admin.metrics.windows(name).remove("sale");
-        let count = sales.map_or(0, |sales| sales.histogram.len().saturating_sub(sales.in_time));
+        let count = self.admin.metrics.late_sales(name);
         // Where only a reading confirms a push, the time until then is the service's own delay.
         let count = self.admin.metrics.sent.accepted_late(name).unwrap_or(count);
         let late =

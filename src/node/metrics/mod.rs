@@ -619,6 +619,14 @@ impl NodeMetrics {
         Class::ALL.into_iter().filter_map(of_class).collect()
     }
 
+    /// The number of sales that a channel has confirmed after their window.
+    #[must_use]
+    pub fn late_sales(&self, channel: &str) -> u64 {
+        let windows = self.windows.lock();
+        let sales = windows.get(&(channel.to_string(), Class::Sale));
+        sales.map_or(0, |sales| sales.histogram.len().saturating_sub(sales.in_time))
+    }
+
     /// The window of a channel over all classes.
     #[must_use]
     pub fn window(&self, channel: &str) -> WrongQuantityTimes {
