@@ -235,7 +235,7 @@ mod tests {
     use state::Command;
     use state::allocation::Policy;
     use state::channel::Definition;
-    use state::command::ListingSpec;
+    use state::command::{ListingSpec, StockCount};
     use state::ledger::MovementKind;
     use tokio_util::sync::CancellationToken;
 
@@ -253,7 +253,9 @@ mod tests {
         node.apply(Command::PutPolicies { policies: vec![policy], replaces: None });
         let spec = ListingSpec { id: "MUG".into(), ..ListingSpec::default() };
         node.apply(Command::List(vec![("MUG".into(), CHANNEL.into(), spec)]));
-        node.record(&[node.movement(MovementKind::Receipt, "MUG", 4)]);
+        let mut counted = node.movement(MovementKind::Adjustment, "MUG", 0);
+        counted.count = Some(StockCount { units: 4, index: u64::MAX });
+        node.record(&[counted]);
         shop.lock().stock.set("MUG", 3);
         tokio::spawn(node.clone().tick());
 
