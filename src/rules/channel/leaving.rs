@@ -71,7 +71,7 @@ impl Engine {
         }
     }
 
-    /// When a stalled removal ends by itself. That of a shop never does, because its units would go on sale elsewhere.
+    /// The time at which a stalled removal ends. That of a shop never does, because its units would go on sale elsewhere.
     #[must_use]
     pub fn removal_deadline(&self, channel: &Channel) -> Option<Millis> {
         if self.keeps_missing(channel) { None } else { channel.leaving?.deadline() }

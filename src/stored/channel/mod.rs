@@ -346,7 +346,7 @@ impl Channel {
 }
 
 impl Leaving {
-    /// When a removal with a time limit ends, unless another listing leaves. A used-up limit of calls ends before that.
+    /// The time at which a removal with a time limit ends, unless another listing leaves. A used-up limit of calls ends before that.
     #[must_use]
     pub fn deadline(self) -> Option<Millis> {
         if self.is_abandoned { None } else { self.progressed.map(|at| at + DAY_MS) }
