@@ -113,6 +113,10 @@ impl<'a> ShopCheck<'a> {
             !is_in_feed(sent)
                 && (is_idle || flight(sent.1).is_some_and(|push| push.stale.class == Class::Sale))
         });
+        let excess = |known_as: &str| {
+            let shown = data.listing(name, known_as)?.range.shown()?;
+            Some(shown - data.allocation(name, known_as)?.desired)
+        };
         let sales = self.late(state.urgent(), by_ms).take(EXAMINED_MAX).filter(|&(_, known_as)| {
             // A push that a reading has just ended is due again for a moment.
             data.listing(name, known_as).is_some_and(|listing| {
@@ -120,14 +124,14 @@ impl<'a> ShopCheck<'a> {
                     && (delay_ms == 0 || listing.known_at() + STUCK_MS < now)
             })
         });
+        // Shipments request many urgent readings at once, which take as long as the quota allows.
+        let sales = sales.filter(|&(due, known_as)| {
+            due + patience_ms < now || excess(known_as).is_none_or(|units| units > 0)
+        });
         let others =
             self.late(state.due(), patience_ms).take(if is_idle { EXAMINED_MAX } else { 0 });
-        let others = others.filter(|&(_, known_as)| {
-            let shown = data.listing(name, known_as).and_then(|listing| listing.range.shown());
-            shown
-                .zip(data.allocation(name, known_as))
-                .is_some_and(|(shown, to)| shown != to.desired)
-        });
+        let others =
+            others.filter(|&(_, known_as)| excess(known_as).is_some_and(|units| units != 0));
         let mut seen = BTreeSet::new();
         sent.chain(sales).chain(others).filter(|(_, known_as)| seen.insert(*known_as)).collect()
     }
@@ -169,7 +173,9 @@ impl<'a> ShopCheck<'a> {
 mod tests {
     use state::channel::Definition;
     use state::command::origin::Lane;
-    use state::command::{ApiRequest, ListingSpec, MovementRequest, Movements, Outcome, Settled};
+    use state::command::{
+        ApiRequest, ListingSpec, MovementRequest, Movements, Outcome, Settled, StockCount,
+    };
     use state::ledger::MovementKind;
     use state::limits::{DAY_MS, HOUR_MS, MINUTE_MS};
     use state::{Command, Reply, Stamp, State};
@@ -191,7 +197,11 @@ mod tests {
             Command::Seed { channels, policies: Vec::new(), locations: Vec::new() },
         );
         let receipt = MovementRequest::new([1; 16], "r", MovementKind::Receipt, "MUG", 5, "main");
-        let request = ApiRequest::Movements(Movements { atomic: false, movements: vec![receipt] });
+        let adjustment =
+            MovementRequest::new([2; 16], "c", MovementKind::Adjustment, "MUG", 0, "main");
+        let count = Some(StockCount { units: 5, index: u64::MAX });
+        let movements = vec![receipt, MovementRequest { count, ..adjustment }];
+        let request = ApiRequest::Movements(Movements { atomic: false, movements });
         apply(&mut state, 2, Command::Request { idempotency: None, request, token: None });
         let spec = ListingSpec { id: "MUG".into(), ..ListingSpec::default() };
         apply(&mut state, 3, Command::List(vec![("MUG".into(), "shop".into(), spec)]));
@@ -233,6 +243,36 @@ mod tests {
         assert_eq!(waits(&state), [0, 0, 1]);
         apply(&mut state, 7, intend());
         assert_eq!((state.flights().count("shop"), waits(&state)), (1, [0, 0, 1]));
+    }
+
+    // Each pickup of fifty parcels would raise an alert.
+    #[test]
+    fn an_urgent_reading_is_held_up_at_once_only_if_the_listing_shows_too_much() {
+        for (shown, at_once) in [(4, 0), (5, 0), (6, 1)] {
+            let (mut state, channel) = (listed(), || "shop".to_owned());
+            let claim = Command::Claim { channel: channel(), node: 1 };
+            let Reply::Claimed { epoch } = apply(&mut state, 4, claim) else { unreachable!() };
+            let lane = Lane::Urgent;
+            apply(
+                &mut state,
+                5,
+                Command::Intend { channel: channel(), epoch, lane, skus: vec!["MUG".into()] },
+            );
+            let result = Settled::Observed(shown);
+            let outcomes =
+                vec![Outcome { listing: "MUG".into(), sku: "MUG".into(), revision: 0, result }];
+            let settle =
+                Command::Settle { channel: channel(), epoch, lane, intent: 5, calls: 1, outcomes };
+            apply(&mut state, 6, settle);
+            let read = Command::PushNow {
+                channel: channel(),
+                sku: Some("MUG".into()),
+                release_through: None,
+            };
+            apply(&mut state, 7, read);
+            let held = [MINUTE_MS, HOUR_MS].map(|after_ms| held_up(&state, after_ms, 0));
+            assert_eq!(held, [at_once, 1], "it shows {shown} of 5");
+        }
     }
 
     // The service's delay is no excuse for a sale that was not even sent.
