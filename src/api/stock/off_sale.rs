@@ -100,7 +100,7 @@ mod tests {
 
     use state::command::{ApiRequest, MovementRequest, Movements};
     use state::ledger::MovementKind;
-    use state::listing::Purchase;
+    use state::listing::UnlistedCause;
     use state::{Amount, Command, Stamp};
 
     use super::*;
@@ -108,7 +108,7 @@ mod tests {
     // A button that says 2 units would free 3, or take a newer sale with it.
     #[test]
     fn a_release_counts_earlier_units_and_no_later_ones() {
-        let unpaid = Some(Purchase::Reported);
+        let unpaid = Some(UnlistedCause::ReportedSale);
         let found =
             [(-4, 30, unpaid), (-1, 10, None), (9, 15, None), (-2, 20, unpaid), (-8, 40, None)]
                 .map(|(units, since, purchase)| Difference {

@@ -15,11 +15,11 @@ use crate::MovementOutcome;
 use crate::ledger::{
     Level, LevelCount, Movement, MovementKind, MovementRejection, RetainedCount, SkuAt,
 };
+use crate::listing::Evidence;
 use crate::locations::Manager;
 use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
-use crate::stock::unfound::StockEvidence;
 
 pub use stored::changes::undo::{CountedLevel, later_than};
 
@@ -118,10 +118,10 @@ impl Engine {
         let is_repeat = *difference == 0 && feed.is_some() && feed == self.data.feed_of(index);
         let evidence = if let Some(feed) = feed.cloned() {
             self.record_manager(work, location, &Manager::Feed(feed));
-            StockEvidence::FeedRow { at, removed: -movement.amount() }
+            Evidence::FeedRow(at, -movement.amount())
         } else {
             self.end_withholding(work, sku, location, at);
-            StockEvidence::Count(at)
+            Evidence::Count(at)
         };
         if !is_repeat {
             let (sku, location) = (sku.clone(), location.clone());

@@ -21,12 +21,12 @@ use super::ErpChannel;
 use crate::channel::Channel;
 use crate::ledger::{Comparison, Level, LevelCount, MovementKind};
 use crate::limits::{COUNT_POLLS_MS, LEVEL_MAX};
+use crate::listing::Evidence;
 use crate::listing::{ListingId, ListingKey};
 use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 use crate::notices::NoticeEvent;
 use crate::stock::booking::NewMovement;
-use crate::stock::unfound::StockEvidence;
 use crate::{Amount, Id, Millis, Reply};
 
 pub use stored::erp::comparison::DifferenceCause;
@@ -288,7 +288,7 @@ impl Engine {
         let count = if is_timed { LevelCount { at, is_timed, ..single } } else { single };
         self.add_count(sku, location, count);
         if quantity != 0 {
-            self.release_unfound(work, sku, location, StockEvidence::Count(at));
+            self.release_unfound(work, sku, location, Evidence::Count(at));
         }
         // The units are within the bounds of a level.
         let _ = self.record_difference(work, &movement);

@@ -15,9 +15,9 @@ use types::fact::{MirrorFact, MirroredLevel};
 
 use crate::ledger::{LevelCount, MovementKind};
 use crate::limits::{LOCATIONS_MAX, MIRROR_OUTDATED_MS, NAME_LEN_MAX, QUANTITY_MAX};
+use crate::listing::Evidence;
 use crate::machine::Work;
 use crate::stock::booking::NewMovement;
-use crate::stock::unfound::StockEvidence;
 use crate::{Data, Engine};
 
 pub use stored::locations::Mirror;
@@ -100,7 +100,7 @@ impl Engine {
                 if self.is_count_requested(&sku, &location) {
                     self.add_count(&sku, &location, LevelCount::single(work.stamp));
                     if self.data.is_mirror_news(&sku, &location, *free) {
-                        self.release_unfound(work, &sku, &location, StockEvidence::Count(read_at));
+                        self.release_unfound(work, &sku, &location, Evidence::Count(read_at));
                     }
                 }
                 self.mirror_level(work, (channel, delivery), (&sku, &location), *free);

@@ -15,12 +15,12 @@ use crate::collections::dedup::{KeyMeaning, Seen};
 use crate::command::reply::{RequestOutcome, RequestRejection};
 use crate::command::{MovementRequest, Movements, StockCount};
 use crate::ledger::{LevelCount, MovementKind, MovementRejection, is_quantity};
+use crate::listing::Evidence;
 use crate::machine::answers::{RequestKind, StoredResponse};
 use crate::machine::{Engine, Work};
 use crate::stock::Stock;
 use crate::stock::booking::NewMovement;
 use crate::stock::kits::Parts;
-use crate::stock::unfound::StockEvidence;
 use crate::{Amount, Key, Millis, MovementOutcome, Reply, Stamp, limits};
 
 impl Engine {
@@ -169,7 +169,7 @@ impl Engine {
         };
         let recorded = if request.count.is_some() {
             self.add_count(sku, location, LevelCount::single(work.stamp));
-            self.release_unfound(work, sku, location, StockEvidence::Count(work.stamp.now));
+            self.release_unfound(work, sku, location, Evidence::Count(work.stamp.now));
             self.end_withholding(work, sku, location, work.stamp.now);
             self.record_difference(work, &self.without_remainder(&movement))
         } else {

@@ -7,21 +7,11 @@ use alloc::vec::Vec;
 
 use crate::ledger::MovementKind;
 use crate::limits::CLOCKS_APART_MS;
+use crate::listing::{Evidence, Wait};
 use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
 use crate::{Amount, Millis};
-
-/// The reason to release unfound units.
-#[derive(Clone, Copy)]
-pub(crate) enum StockEvidence {
-    /// A person's count at this time, or a changed quantity of an ERP or a mirror. It releases all units.
-    Count(Millis),
-    /// A feed's row. It may repeat an old number, so it releases only the units that it has removed.
-    FeedRow { at: Millis, removed: Amount },
-    /// The level no longer has the units. Their release puts nothing on sale.
-    Shortfall,
-}
 
 impl Data {
     /// Returns true if a level was certainly counted after a time of a channel's clock. A feed's row does not prove that.
@@ -69,20 +59,18 @@ impl Engine {
         work: &mut Work,
         sku: &str,
         location: &str,
-        evidence: StockEvidence,
+        evidence: Evidence,
     ) {
         let Some(level) = self.data.level(sku, location).filter(|level| level.unfound > 0) else {
             return;
         };
+        if !evidence.ends(Wait::Unfound(level.unfound_at)) {
+            return;
+        }
         let (covered, reason) = match evidence {
-            StockEvidence::Count(at) | StockEvidence::FeedRow { at, .. }
-                if at < level.unfound_at =>
-            {
-                return;
-            }
-            StockEvidence::Count(_) => (level.unfound, "counted"),
-            StockEvidence::FeedRow { removed, .. } => (removed, "no longer in stock"),
-            StockEvidence::Shortfall => (-level.exact_available(), "no longer in stock"),
+            Evidence::Count(_) => (level.unfound, "counted"),
+            Evidence::FeedRow(_, removed) => (removed, "no longer in stock"),
+            _ => (-level.exact_available(), "no longer in stock"),
         };
         let amount = level.unfound.min(covered);
         let release = NewMovement {
@@ -105,7 +93,7 @@ impl Engine {
         let levels = stock.into_iter().flat_map(|stock| stock.levels.iter());
         let held: Vec<_> = levels.filter(|(_, level)| level.unfound > 0).collect();
         for (location, _) in held {
-            self.release_unfound(work, sku, &location, StockEvidence::Shortfall);
+            self.release_unfound(work, sku, &location, Evidence::Shortfall);
         }
     }
 }

@@ -1,19 +1,25 @@
-//! The evidence that ends a difference. Missing units may be sold, so elapsed time is none.
+//! The evidence that returns units to sale. Missing units may be sold, so elapsed time is none.
 //!
 //! Units whose deadline passes become *overdue*: they stay off sale, and have no timer.
 
-use crate::Millis;
-use crate::listing::{Difference, DifferenceOrigin, Edit, Listing, Purchase};
+use crate::listing::{Difference, DifferenceOrigin, Edit, Listing, UnlistedCause};
+use crate::{Amount, Millis};
 
-/// The reason to end a difference or a draft.
+/// The reason to end a [`Wait`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Evidence {
+pub enum Evidence {
     /// The channel reported the order that moved the units.
     Order,
     /// The channel holds the units for a draft order or a transfer.
     Draft,
     /// A count or another movement changed the ledger by the same units.
-    Count,
+    Movement,
+    /// A person's count at this time, or a changed quantity of an ERP or a mirror.
+    Count(Millis),
+    /// A feed's row at this time, and the units that it removed. It may repeat an old number, so it covers no others.
+    FeedRow(Millis, Amount),
+    /// The level no longer has the units. Their release puts nothing on sale.
+    Shortfall,
     /// The channel shows the units again.
     Restock,
     /// A complete order poll began after the reading.
@@ -26,18 +32,40 @@ pub(crate) enum Evidence {
     Expiry,
 }
 
+/// Units that wait for evidence.
+#[derive(Clone, Copy, Debug)]
+pub enum Wait<'a> {
+    /// Units by which a reading differed from the expected range.
+    Difference(&'a Difference),
+    /// Units that a channel has committed without an order.
+    Draft,
+    /// Units that were cancelled as out of stock up to this time.
+    Unfound(Millis),
+}
+
 impl Evidence {
-    /// Returns true if the evidence suffices to end this difference.
-    pub(crate) fn ends(self, found: &Difference) -> bool {
-        if found.purchase == Some(Purchase::Transfer) {
+    /// Returns true if the evidence suffices to end a wait. No other function decides that.
+    #[must_use]
+    pub fn ends(self, wait: Wait<'_>) -> bool {
+        match wait {
             // Later orders, drafts and restocks concern other units.
-            return matches!(self, Self::Count | Self::Decision);
-        }
-        match self {
-            Self::Order | Self::Draft | Self::Restock | Self::Decision => true,
-            Self::Count => found.purchase != Some(Purchase::Reported),
-            Self::Poll => found.purchase.is_none(),
-            Self::Superseded | Self::Expiry => found.wait_reason().is_none(),
+            Wait::Difference(found) if found.purchase == Some(UnlistedCause::Transfer) => {
+                matches!(self, Self::Movement | Self::Decision)
+            }
+            Wait::Difference(found) => match self {
+                Self::Order | Self::Draft | Self::Restock | Self::Decision => true,
+                Self::Movement => found.purchase != Some(UnlistedCause::ReportedSale),
+                Self::Poll => found.purchase.is_none(),
+                Self::Superseded | Self::Expiry => found.wait_reason().is_none(),
+                Self::Count(_) | Self::FeedRow(..) | Self::Shortfall => false,
+            },
+            Wait::Draft => {
+                matches!(self, Self::Order | Self::Restock | Self::Decision | Self::Superseded)
+            }
+            Wait::Unfound(since) => match self {
+                Self::Count(at) | Self::FeedRow(at, _) => since <= at,
+                _ => self == Self::Shortfall,
+            },
         }
     }
 }
@@ -68,9 +96,9 @@ impl Difference {
     #[must_use]
     pub const fn wait_reason(&self) -> Option<WaitReason> {
         match (self.purchase, self.origin) {
-            (Some(Purchase::Reported), _) => Some(WaitReason::ReportedSale),
-            (Some(Purchase::Possible), _) => Some(WaitReason::PossibleSale),
-            (Some(Purchase::Transfer), _) => Some(WaitReason::Transferred),
+            (Some(UnlistedCause::ReportedSale), _) => Some(WaitReason::ReportedSale),
+            (Some(UnlistedCause::PossibleSale), _) => Some(WaitReason::PossibleSale),
+            (Some(UnlistedCause::Transfer), _) => Some(WaitReason::Transferred),
             _ if !self.is_overdue() => None,
             (None, DifferenceOrigin::Order) => Some(WaitReason::OrdersUnread),
             (None, _) => Some(WaitReason::PollAwaited),
@@ -121,7 +149,7 @@ impl Listing {
                 units: -units,
                 since: edit.found_at,
                 until: Millis::MAX,
-                purchase: Some(Purchase::Transfer),
+                purchase: Some(UnlistedCause::Transfer),
                 ..Difference::default()
             });
         }

@@ -17,11 +17,11 @@ use crate::listing::{Difference, Listing, ReadingTerms};
 
 /// The reason why no poll can account for missing units.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Purchase {
+pub enum UnlistedCause {
     /// The units may as well be an edit.
-    Possible,
+    PossibleSale,
     /// The channel counts the units as sold.
-    Reported,
+    ReportedSale,
     /// The channel had committed the units, and they left without an order.
     Transfer,
 }
@@ -57,7 +57,7 @@ impl Listing {
 
     fn reported_purchases(&self) -> i64 {
         let found = self.discrepancy.unexplained.found().iter();
-        let reported = found.filter(|found| found.purchase == Some(Purchase::Reported));
+        let reported = found.filter(|found| found.purchase == Some(UnlistedCause::ReportedSale));
         reported.map(|found| -found.units).sum()
     }
 
@@ -130,7 +130,7 @@ impl Listing {
             units: -units,
             since: now,
             until,
-            purchase: Some(Purchase::Reported),
+            purchase: Some(UnlistedCause::ReportedSale),
             ..Difference::default()
         });
         // If both were cancelled, the reading finds a second rise.
@@ -182,9 +182,9 @@ impl Listing {
         let gone = self.missing() + self.doubtful() - before.missing() - before.doubtful();
         let (purchase, units) = match unlisted {
             // The first reading after a restore finds nothing missing, so the total decides alone.
-            Some(units) if terms.is_first => (Purchase::Reported, units),
-            Some(units) => (Purchase::Reported, units.min(gone)),
-            None => (Purchase::Possible, lowered(self) - lowered(before)),
+            Some(units) if terms.is_first => (UnlistedCause::ReportedSale, units),
+            Some(units) => (UnlistedCause::ReportedSale, units.min(gone)),
+            None => (UnlistedCause::PossibleSale, lowered(self) - lowered(before)),
         };
         if self.discrepancy.uncounted {
             return;

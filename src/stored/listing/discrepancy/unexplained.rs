@@ -9,8 +9,8 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::listing::discrepancy::evidence::Evidence;
-use crate::listing::{DifferenceOrigin, Edit, EditMarks, EditUncertainty, Purchase};
+use crate::listing::discrepancy::evidence::{Evidence, Wait};
+use crate::listing::{DifferenceOrigin, Edit, EditMarks, EditUncertainty, UnlistedCause};
 use crate::{Millis, limits};
 
 /// Differences that readings found, oldest first. Each waits for orders to explain it.
@@ -33,7 +33,7 @@ pub struct Difference {
     pub marks: EditMarks,
     /// Set if the missing units may have an order that no poll lists.
     #[serde(with = "formats::since_5")]
-    pub purchase: Option<Purchase>,
+    pub purchase: Option<UnlistedCause>,
 }
 
 impl Difference {
@@ -73,7 +73,7 @@ impl Unexplained {
 
     /// Replaces the newest missing units by a purchase.
     pub(crate) fn mark_purchase(&mut self, purchase: Difference) {
-        let is_reported = purchase.purchase == Some(Purchase::Reported);
+        let is_reported = purchase.purchase == Some(UnlistedCause::ReportedSale);
         self.end_wait(Evidence::Superseded, -purchase.units, |found| {
             found.units < 0 && (is_reported || found.may_be_drift())
         });
@@ -256,14 +256,14 @@ impl Unexplained {
     /// Explains differences by units that a count or a movement removed (below zero) or added. Differences that a late
     /// push may have caused are left. Returns the units that explain nothing.
     pub fn explain(&mut self, units: i64) -> i64 {
-        self.explain_by(Evidence::Count, 0, units)
+        self.explain_by(Evidence::Movement, 0, units)
     }
 
     /// Explains the differences found at `since` or later, and returns the units that explain
     /// nothing. `since` is 0 if the time of the order is unknown.
     pub(crate) fn explain_since(&mut self, since: Millis, mut units: i64) -> i64 {
         // The order of a purchase may carry the time of its payment.
-        for purchase in [Purchase::Reported, Purchase::Possible] {
+        for purchase in [UnlistedCause::ReportedSale, UnlistedCause::PossibleSale] {
             if units < 0 {
                 units =
                     -self.take(Evidence::Order, -units, |found| found.purchase == Some(purchase));
@@ -345,7 +345,7 @@ impl Unexplained {
     ) -> Vec<Difference> {
         let mut ended = Vec::new();
         for found in self.0.iter_mut().rev() {
-            if units != 0 && is_meant(found) && evidence.ends(found) {
+            if units != 0 && is_meant(found) && evidence.ends(Wait::Difference(found)) {
                 let taken = units.min(found.units.abs());
                 let part = Difference { units: found.units.signum() * taken, ..*found };
                 found.units -= part.units;

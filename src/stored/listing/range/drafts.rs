@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Millis;
 use crate::limits::{LEVEL_MAX, UNEXPLAINED_KEEP_MS};
-use crate::listing::discrepancy::evidence::Evidence;
+use crate::listing::discrepancy::evidence::{Evidence, Wait};
 use crate::listing::{ExpectedRange, Listing};
 
 /// The division of a listing's committed units. No number is negative.
@@ -51,17 +51,13 @@ impl CommittedUnits {
     /// Ends up to `units_max` drafts if the evidence suffices, and returns their number.
     fn end_wait(&mut self, evidence: Evidence, units_max: i64) -> i64 {
         let units = units_max.clamp(0, self.drafts);
-        if units == 0 {
+        if units == 0 || !evidence.ends(Wait::Draft) {
             return 0;
         }
         match evidence {
-            Evidence::Order | Evidence::Restock => {
-                self.hidden += units;
-                self.hidden_until = 0;
-            }
             Evidence::Decision => self.foreign += units,
             Evidence::Superseded => self.departed += units,
-            Evidence::Draft | Evidence::Count | Evidence::Poll | Evidence::Expiry => return 0,
+            _ => (self.hidden, self.hidden_until) = (self.hidden + units, 0),
         }
         self.drafts -= units;
         units
