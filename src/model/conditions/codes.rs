@@ -236,7 +236,7 @@ codes! {
         "To release them, run `stockraft channel push CHANNEL SKU --release`.";
     TransferUnrecorded = transfer_unrecorded(channel, product, units): ShopWarning, Warning, Explain,
         "{channel} reserved {units:unit} of {product}, which then left without an order. The units stay off sale.",
-        "Record their transfer, or count the product. If the stock here is already right, release them.",
+        "Record their transfer, or count the product. If you already have, or the stock here is right, release them.",
         "To release them, run `stockraft channel push CHANNEL SKU --release`.";
     ErpDrift = erp_drift(channel, product, units, difference, location): Difference, Warning, DecideDrift,
         "{channel} has {difference} of {product} at {location} than the stock here.",

@@ -250,20 +250,25 @@ async fn a_person_releases_a_draft() {
     store.reaches([8, 0, 0]).await;
 }
 
-// The units would stay deducted twice, and an alert would ask to record them again.
+// The recorded transfer may be this one or another. A guess would oversell, or deduct the units twice.
 #[tokio::test]
-async fn a_transfer_that_was_recorded_before_it_left_needs_no_person() {
-    let store = Store::start(EditMode::Overwrite).await;
-    store.order_and_draft().await;
-    store.log.apply(Command::PutLocations(vec!["main".into(), "north".into()]));
-    let mut transfer = store.log.movement(MovementKind::Transfer, "MUG", 3);
-    transfer.to_location = Some("north".into());
-    store.log.record(&[transfer]);
-    store.reaches([1, 4, 0]).await;
-    store.shop.hold("MUG", 1).unwrap();
-    store.shop.set_available("MUG", 1).unwrap();
-    store.read();
-    store.reaches([1, 1, 3]).await;
-    store.poll();
-    store.reaches([4, 1, 0]).await;
+async fn a_transfer_that_may_be_recorded_already_waits_for_a_person() {
+    for edits in [EditMode::Overwrite, EditMode::Accept] {
+        let store = Store::start(edits).await;
+        store.order_and_draft().await;
+        store.log.apply(Command::PutLocations(vec!["main".into(), "north".into()]));
+        let mut transfer = store.log.movement(MovementKind::Transfer, "MUG", 3);
+        transfer.to_location = Some("north".into());
+        store.log.record(&[transfer]);
+        store.reaches([1, 4, 0]).await;
+        store.shop.hold("MUG", 1).unwrap();
+        store.shop.set_available("MUG", 1).unwrap();
+        store.read();
+        store.reaches([1, 1, 3]).await;
+        store.poll();
+        store.reaches([1, 1, 3]).await;
+        let (sku, release_through) = (Some("MUG".into()), Some(store.log.now()));
+        store.log.apply(Command::PushNow { channel: "shop".into(), sku, release_through });
+        store.reaches([5, 0, 0]).await;
+    }
 }

@@ -85,13 +85,14 @@ impl Engine {
         waiting
     }
 
-    /// Keeps former drafts off sale, unless the channel's edits adjust the ledger. Returns the rest of the edit.
+    /// Keeps former drafts off sale, unless an accepted edit can safely deduct them. Returns the rest of the edit.
     pub(super) fn hold_transferred(&mut self, id: &ListingId, edit: Edit) -> Edit {
         let is_accepted = self.data.edit_mode(id.channel()) == EditMode::Accept;
-        if self.before_0_5() || edit.units >= 0 || is_accepted {
+        if self.before_0_5() || edit.units >= 0 {
             return edit;
         }
-        self.change_listing(id, |listing| listing.hold_transferred(edit)).unwrap_or(edit)
+        self.change_listing(id, |listing| listing.hold_transferred(edit, is_accepted))
+            .unwrap_or(edit)
     }
 
     /// Adapts the drafts to a movement of an order, before its units become open.

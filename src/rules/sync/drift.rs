@@ -394,10 +394,10 @@ impl Engine {
             }
             let rest = self.explain_by_movement(&id, units).unwrap_or(0);
             let open = self.data.drifts_mut().explain(&id, rest, None, 0);
-            if movement.kind == MovementKind::Transfer
+            if open < 0
                 && self.data.listing_at(&id).is_some_and(|listing| listing.range.drafts() > 0)
             {
-                self.change_listing(&id, |listing| listing.range.record_transfer(-open));
+                self.change_listing(&id, |listing| listing.range.record_decrease(-open));
             }
         }
     }

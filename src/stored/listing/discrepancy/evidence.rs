@@ -81,7 +81,7 @@ pub enum WaitReason {
     PossibleSale,
     /// The channel counts the units as sold, and has not listed their order.
     ReportedSale,
-    /// Committed units left the channel's location without an order, and the ledger still has them.
+    /// Committed units left the channel's location without an order, and the ledger may still have them.
     Transferred,
 }
 
@@ -139,10 +139,9 @@ impl Listing {
         })
     }
 
-    /// Keeps the former drafts of an ended decrease off sale, unless their transfer is recorded. Returns the other units.
-    pub fn hold_transferred(&mut self, edit: Edit) -> Edit {
-        let departed = self.range.take_departed(-edit.units);
-        let units = departed - self.range.take_recorded(departed);
+    /// Keeps the former drafts of an ended decrease off sale if they need a person. Returns the other units.
+    pub fn hold_transferred(&mut self, edit: Edit, is_accepted: bool) -> Edit {
+        let units = self.range.take_departed(-edit.units, is_accepted);
         if units > 0 {
             self.discrepancy.clear_overwrite();
             self.discrepancy.unexplained.add(Difference {
@@ -153,7 +152,7 @@ impl Listing {
                 ..Difference::default()
             });
         }
-        Edit { units: edit.units + departed, ..edit }
+        Edit { units: edit.units + units, ..edit }
     }
 
     /// Returns the missing units and drafts found up to `found_by` to sale, because a person says so.

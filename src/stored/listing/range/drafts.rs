@@ -32,7 +32,7 @@ pub struct CommittedUnits {
     hidden_until: Millis,
     /// Former drafts that are now missing. Unless a poll finds their order, they were transferred.
     departed: i64,
-    /// Drafts and departed units that a transfer in the ledger may already include.
+    /// Drafts and departed units that a decrease in the ledger may already include.
     recorded: i64,
     /// An order that was placed up to this time may be among the drafts.
     found_at: Millis,
@@ -106,24 +106,20 @@ impl ExpectedRange {
         }
     }
 
-    /// Notes a transfer out of the ledger's location. The drafts stay, because they may be other units.
-    pub fn record_transfer(&mut self, units: i64) {
+    /// Notes a decrease at the ledger's location. The drafts stay, because they may be other units.
+    pub fn record_decrease(&mut self, units: i64) {
         self.committed.recorded += units.clamp(0, self.committed.drafts);
         self.committed.limit_departed(i64::MAX);
     }
 
-    /// Returns the former drafts among `missing` units, and forgets them.
-    pub(crate) fn take_departed(&mut self, missing: i64) -> i64 {
-        let units = missing.clamp(0, self.committed.departed);
-        self.committed.departed -= units;
-        units
-    }
-
-    /// Returns the `departed` units whose transfer the ledger already has, and forgets them.
-    pub(crate) fn take_recorded(&mut self, departed: i64) -> i64 {
-        let units = departed.min(self.committed.recorded);
-        self.committed.recorded -= units;
-        units
+    /// Forgets the former drafts among `missing` units, and returns those that need a person. If the decrease
+    /// `is_accepted`, these are only the units that the ledger may already have deducted.
+    pub(crate) fn take_departed(&mut self, missing: i64, is_accepted: bool) -> i64 {
+        let departed = missing.clamp(0, self.committed.departed);
+        let recorded = departed.min(self.committed.recorded);
+        self.committed.departed -= departed;
+        self.committed.recorded -= recorded;
+        if is_accepted { recorded } else { departed }
     }
 
     /// `shown` and the drafts: the quantity that the channel implies to be available.
