@@ -16,7 +16,7 @@ pub struct OffSaleUnits {
     /// The location to count, after a cancellation for lack of stock.
     pub location: Option<String>,
     pub units: i64,
-    /// `orders_unread`, `order_awaited`, `poll_awaited`, `possible_sale`, `reported_sale`, `draft`, `transferred` or `out_of_stock`.
+    /// `orders_unread`, `order_awaited`, `poll_awaited`, `possible_sale`, `reported_sale`, `draft`, `transferred`, `undeducted` or `out_of_stock`.
     #[schema(value_type = String)]
     pub reason: OpenEnum<OffSaleReason>,
     /// When a reading found the units missing. To release them, send it as `release_through` of a push.
@@ -28,7 +28,7 @@ pub struct OffSaleUnits {
 named_enum! { OffSaleReason {
     OrdersUnread = "orders_unread", OrderAwaited = "order_awaited", PollAwaited = "poll_awaited",
     PossibleSale = "possible_sale", ReportedSale = "reported_sale", Draft = "draft", OutOfStock = "out_of_stock",
-    Transferred = "transferred"
+    Transferred = "transferred", Undeducted = "undeducted"
 } }
 
 impl OffSaleUnits {
@@ -58,6 +58,7 @@ impl OffSaleUnits {
             OffSaleReason::Transferred => {
                 "reserved in the shop and then gone, probably by a transfer"
             }
+            OffSaleReason::Undeducted => "added to an order, and not deducted by the shop yet",
             OffSaleReason::OutOfStock => "cancelled as out of stock, and not counted since",
         }
     }

@@ -155,7 +155,7 @@ impl Engine {
             (!data.names.ready().is_empty()).then_some(data.now),
             self.dues.wakes.first().map(|(time, ..)| time),
             self.holds.first().map(|(time, _)| *time),
-            self.held_ends.first().map(|(time, _)| *time),
+            self.held_ends.first().map(|(time, _)| *time).filter(|time| *time < Millis::MAX),
             data.restore_deadline(),
             self.next_retry().map(|(time, _)| time),
             data.catalogues.awaits_until(),

@@ -60,7 +60,7 @@ fn entries(sku: &str, channel: &str, mut waits: Vec<Wait>) -> Vec<OffSaleUnits> 
     waits.iter().map(describe).collect()
 }
 
-/// The missing units and drafts of all listings of a SKU on a channel.
+/// The missing units, drafts and undeducted lines of all listings of a SKU on a channel.
 pub(crate) fn of_listings(data: &Data, channel: &str, sku: &str) -> Vec<OffSaleUnits> {
     if data.channels.get(channel).is_none_or(|known| known.definition.shows_on_hand())
         || data.is_on_trial(channel)
@@ -68,11 +68,19 @@ pub(crate) fn of_listings(data: &Data, channel: &str, sku: &str) -> Vec<OffSaleU
         return Vec::new();
     }
     let mut waits = Vec::new();
-    for (_, packed) in data.listed_on(channel, sku) {
+    for (key, packed) in data.listed_on(channel, sku) {
         let listing = packed.get();
         waits.extend(missing(listing.discrepancy.unexplained().found()));
         let (units, since) = (listing.range.drafts(), listing.range.drafts_found_at());
         waits.extend((units > 0).then_some(Wait { units, since, reason: OffSaleReason::Draft }));
+        if listing.held() > 0 {
+            for (_, hold) in data.held_lines() {
+                let (since, reason) = (hold.version, OffSaleReason::Undeducted);
+                let own =
+                    hold.units.iter().filter(|(id, _)| id.key == key && id.sku.as_str() == sku);
+                waits.extend(own.map(|&(_, units)| Wait { units, since, reason }));
+            }
+        }
     }
     entries(sku, channel, waits)
 }

@@ -243,6 +243,7 @@ impl Engine {
                 self.data.removed_channels_mut().insert(name.to_string());
             }
             self.data.forget_reloads(name);
+            self.forget_held_lines(name);
         }
     }
 }

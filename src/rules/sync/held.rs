@@ -6,17 +6,25 @@
 //!
 //! A hold ends with the next version of its order, or when the channel's own time limit has passed.
 //!
-//! A line that was added to a paid order is held in the same way until the shop deducts it.
+//! A line that was added to a paid order is held in the same way until the shop deducts it, without a time limit.
 
 use alloc::vec::Vec;
 
-use crate::limits;
 use crate::listing::{Class, Listing, ListingId, PendingChange};
+use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 use crate::order::{LineImage, OrderId};
+use crate::{Millis, limits};
 
 pub use stored::sync::checkout::ChannelHold;
 pub use types::order::{UnpaidLine, UnpaidOrder};
+
+impl Data {
+    /// The holds of lines that were added to paid orders.
+    pub fn held_lines(&self) -> impl Iterator<Item = (&OrderId, &ChannelHold)> {
+        self.held.iter().filter(|(_, hold)| hold.until == Millis::MAX)
+    }
+}
 
 impl Engine {
     /// Holds the units of an unpaid order. Lines without a listing on the channel are left out.
@@ -68,9 +76,38 @@ impl Engine {
             units.extend(holder.map(|id| (id, quantity)));
         }
         if !units.is_empty() && self.data.held.len() < limits::UNPAID_ORDERS_MAX {
-            let until = work.stamp.now + limits::RESERVATION_TTL_MAX_MS;
-            let hold = ChannelHold { version: version.saturating_sub(1), until, units };
+            let hold =
+                ChannelHold { version: version.saturating_sub(1), until: Millis::MAX, units };
             self.put_hold(work, key.clone(), hold);
+        }
+    }
+
+    /// Releases the added lines of some listings, in order versions up to `through`.
+    pub(crate) fn release_lines(
+        &mut self,
+        work: &mut Work,
+        through: Millis,
+        is_meant: impl Fn(&ListingId) -> bool,
+    ) {
+        let holds = self.data.held_lines().filter(|(_, hold)| {
+            hold.version <= through && hold.units.iter().any(|(id, _)| is_meant(id))
+        });
+        let keys: Vec<_> = holds.map(|(key, _)| key.clone()).collect();
+        for key in keys {
+            let Some(mut hold) = self.release_hold(work, &key) else { continue };
+            hold.units.retain(|(id, _)| !is_meant(id));
+            if !hold.units.is_empty() {
+                self.put_hold(work, key, hold);
+            }
+        }
+    }
+
+    /// Drops the added lines of a removed channel, which no image can end any more.
+    pub(crate) fn forget_held_lines(&mut self, channel: &str) {
+        let keys = self.data.held_lines().map(|(key, _)| key).filter(|key| key.channel == channel);
+        for key in keys.cloned().collect::<Vec<_>>() {
+            self.data.held_mut().remove(&key);
+            self.held_ends.remove(&(Millis::MAX, key));
         }
     }
 

@@ -171,6 +171,7 @@ impl Engine {
             let waiting = self.dues.waiting.of(channel).take(LOOKED_AT_ONCE_MAX);
             waiting.map(|(_, name)| ListingId::parse(channel, name)).collect()
         };
+        self.release_lines(work, through, |id| listings.contains(id));
         for id in &listings {
             self.change_listing(id, |listing| listing.release_missing(through));
             self.resync_listing(work, id, Class::Return);

@@ -218,15 +218,21 @@ fn an_undeducted_line_is_off_sale_in_other_shops() {
     let added = "undeducted 1 v2 L1=MUG?1*1 L2=MUG?1*3";
     for (next, held, offered) in [
         (added, 3, 6),
+        ("whole 1 v1 L1=MUG?1*1; wait 2700000s", 3, 6),
         ("whole 1 v1 L1=MUG?1*1", 3, 6),
         ("whole 1 v2 L1=MUG?1*1 L2=MUG?1*3", 0, 6),
         ("whole 1 v3 L1=MUG?1*1", 0, 9),
     ] {
-        let node = play(&format!(
+        let mut node = play(&format!(
             "SHOPS; receipt MUG 10; deliver a 1 | product 1 v1 1=MUG,own; deliver b 2 | product 1 v1 1=MUG,own; \
              sync MUG; deliver a 3 | whole 1 v1 L1=MUG?1*1 | {added}; deliver a 4 | {next}"
         ));
         assert_eq!((node.state.counts("a").held, target(&node, "b")), (held, offered), "{next}");
+        for (through, left) in [(0, held), (node.now, 0)] {
+            let (sku, release_through) = (Some("MUG".into()), Some(through));
+            node.apply(state::Command::PushNow { channel: "a".into(), sku, release_through });
+            assert_eq!(node.state.counts("a").held, left, "{next}");
+        }
     }
 }
 

@@ -74,7 +74,7 @@ impl Checkout {
 pub struct ChannelHold {
     /// The version of the order that is unpaid.
     pub version: Millis,
-    /// When the hold ends at the latest.
+    /// When the hold ends at the latest; `Millis::MAX` for lines that were added to a paid order.
     pub until: Millis,
     /// The held units, each with the listing that holds them.
     pub units: Vec<(ListingId, i64)>,
