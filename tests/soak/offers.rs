@@ -8,13 +8,16 @@ use oracle::{
     Judge, JudgedItem, Millis, SellingChannel, SharingPolicy, StockEvent, Units, Verdict, Webhook,
 };
 
+use crate::feeds::OverwrittenSales;
 use crate::incidents;
 use crate::plan::{MINUTE, Order, Plan, Setup, sku};
 
+/// The time within which a sale with a webhook is sent to all shops.
+pub(crate) const SENT_WITHIN: Millis = 5_000;
 /// How long an offer is read after a push that it does not show yet.
 const WATCHED_FOR: Millis = 20 * MINUTE;
-/// The time within which a Walmart offer is raised after its order is shipped or cancelled.
-const RAISED_WITHIN: Millis = 11 * MINUTE;
+/// The time within which a poll finds an order's change, and the offers show it.
+const POLLED_WITHIN: Millis = 11 * MINUTE;
 
 /// An order for whose units Walmart's offer may leave room.
 struct WalmartOrder {
@@ -52,11 +55,14 @@ pub(crate) struct Offers<'a> {
     /// The number of each shop's pushes that were followed.
     followed: Vec<usize>,
     /// The time and the quantity of the pushes that are not shown yet.
-    watched: BTreeMap<(usize, String), (Millis, Units)>,
+    watched: BTreeMap<(usize, String), Vec<(Millis, Units)>>,
+    pub(crate) overwritten: OverwrittenSales,
     sales: Vec<Sale>,
     /// By SKU.
     walmart_orders: BTreeMap<String, Vec<WalmartOrder>>,
     delays: Vec<SaleDelay>,
+    /// The shop whose API is down.
+    pub(crate) down: Option<ShopKind>,
     /// True once an outage has begun.
     pub(crate) had_outage: bool,
     /// The SKUs of which more was sold than there was.
@@ -101,6 +107,8 @@ impl<'a> Offers<'a> {
             sales,
             delays,
             walmart_orders: BTreeMap::new(),
+            overwritten: OverwrittenSales::default(),
+            down: None,
             had_outage: false,
             oversold,
         }
@@ -124,10 +132,14 @@ impl<'a> Offers<'a> {
         (self.shown[shop].insert(sku.into(), shown) != Some(shown)).then_some(shown)
     }
 
-    fn read_pushed(&mut self, shop: usize, sku: &str) {
-        if self.read(shop, sku).is_some() {
-            self.record_shown(shop, sku);
+    fn read_pushed(&mut self, shop: usize, sku: &str, pushes: &[(Millis, Units)]) {
+        let Some(quantity) = self.read(shop, sku) else { return };
+        let excess = quantity - self.judge.available(&judged(sku)).max(0);
+        let push = pushes.iter().rfind(|(_, pushed)| *pushed == quantity);
+        if push.is_some_and(|(sent, _)| self.overwritten.landed(shop, sku, *sent, excess)) {
+            self.record(sku, &StockEvent::Unanswered { channel: self.name(shop), quantity });
         }
+        self.record_shown(shop, sku);
     }
 
     /// Gives the oracle an offer's quantity. The room that Walmart's offer leaves for unshipped units counts as on sale.
@@ -152,14 +164,14 @@ impl<'a> Offers<'a> {
     fn end_room(&mut self, order: Order) {
         let mut orders = self.walmart_orders.get_mut(&sku(order.item)).into_iter().flatten();
         if let Some(open) = orders.find(|open| open.order == order) {
-            open.until.get_or_insert(now_ms() + RAISED_WITHIN);
+            open.until.get_or_insert(now_ms() + POLLED_WITHIN);
         }
     }
 
     pub(crate) fn read_all(&mut self) {
         for sku in (0..self.shown[0].len()).map(sku) {
             for shop in 0..self.shops.len() {
-                self.read_pushed(shop, &sku);
+                self.read_pushed(shop, &sku, &[]);
             }
             self.record_room(&sku);
         }
@@ -178,16 +190,20 @@ impl<'a> Offers<'a> {
                     }
                 }
                 if self.shown[index].contains_key(&push.sku) {
-                    self.watched.insert((index, push.sku), (at, push.to));
+                    self.watched.entry((index, push.sku)).or_default().push((at, push.to));
                 }
             }
         }
-        for ((shop, sku), (at, quantity)) in std::mem::take(&mut self.watched) {
-            self.read_pushed(shop, &sku);
-            if self.shown[shop][&sku] != quantity && now_ms() < at + WATCHED_FOR {
-                self.watched.insert((shop, sku), (at, quantity));
+        for ((shop, sku), mut pushes) in std::mem::take(&mut self.watched) {
+            self.read_pushed(shop, &sku, &pushes);
+            let shown = self.shown[shop][&sku];
+            pushes.retain(|(at, quantity)| shown != *quantity && now_ms() < at + WATCHED_FOR);
+            if !pushes.is_empty() {
+                self.watched.insert((shop, sku), pushes);
             }
         }
+        self.overwritten
+            .check(|shop, sku| self.shown[shop][sku] > self.judge.available(&judged(sku)).max(0));
         // A shop that shows no more than is left needs no push.
         for sale in &mut self.sales {
             let before = sale.waiting.len();
@@ -203,15 +219,27 @@ impl<'a> Offers<'a> {
         }
     }
 
+    /// The delay of a shop's webhooks. Those of WooCommerce wait in a queue, which no poll can overtake during an outage.
+    fn webhook(&self, kind: ShopKind) -> Webhook {
+        let is_queued = kind == ShopKind::WooCommerce && self.down == Some(kind);
+        if is_queued { Webhook::Late(MINUTE) } else { Webhook::Prompt }
+    }
+
     /// Records a sale whose order the shop lists only after `hidden_for`. Returns true if its units exist.
     pub(crate) fn sold(&mut self, order: Order, hidden_for: Millis) -> bool {
         let (sku, options) = (sku(order.item), self.shops[order.shop].options());
         let (stock, units) = (self.judge.available(&judged(&sku)), Units::from(order.units));
         let webhook = match self.setup {
-            Setup::Webhooks => Webhook::Prompt,
+            Setup::Webhooks => self.webhook(options.kind),
             Setup::Polls if options.kind == ShopKind::Amazon => Webhook::Lost,
             Setup::Polls => Webhook::Late(hidden_for + MINUTE),
         };
+        let known_after = match webhook {
+            Webhook::Prompt => SENT_WITHIN,
+            Webhook::Late(after) => after,
+            Webhook::Lost => POLLED_WITHIN,
+        };
+        self.overwritten.sold(&sku, units, now_ms() + known_after);
         self.read(order.shop, &sku);
         self.record(&sku, &StockEvent::Sold { channel: self.name(order.shop), units, webhook });
         // The other shops list an order, or show its quantity, at once.
@@ -237,9 +265,10 @@ impl<'a> Offers<'a> {
     /// Records a cancellation or a return.
     pub(crate) fn restocked(&mut self, order: Order) {
         let (sku, channel, units) = (sku(order.item), self.name(order.shop), order.units.into());
-        let webhook = match (self.setup, self.shops[order.shop].options().kind) {
+        let kind = self.shops[order.shop].options().kind;
+        let webhook = match (self.setup, kind) {
             (Setup::Webhooks, ShopKind::Shopify | ShopKind::WooCommerce | ShopKind::Amazon) => {
-                Webhook::Prompt
+                self.webhook(kind)
             }
             // eBay and Walmart notify of new orders only.
             _ => Webhook::Lost,

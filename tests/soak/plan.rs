@@ -45,6 +45,11 @@ pub(crate) enum Event {
     Sale {
         shown_min: Units,
     },
+    /// A customer buys one unit, unless the shop is sold out.
+    SaleOf {
+        shop: usize,
+        item: usize,
+    },
     Payment(Order),
     Shipment(Order),
     Cancellation(Order),

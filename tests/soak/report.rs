@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use marketplace::SimulatedShop;
 use oracle::{Conditions, Millis, SharingPolicy, Units, Verdict, percent};
 
+use crate::feeds::{CORRECTED_WITHIN, OverwrittenSales};
 use crate::merchant::{Alerts, Audits};
-use crate::offers::SaleDelay;
+use crate::offers::{SENT_WITHIN, SaleDelay};
 use crate::plan::{DAY, HOUR, MINUTE, Plan, Setup};
 use crate::story::Outcome;
 
@@ -49,7 +50,7 @@ impl Report {
             Setup::Webhooks => (
                 "sales sent to all shops in 5 s",
                 99,
-                delays.iter().map(|sale| sale.took <= 5_000).collect(),
+                delays.iter().map(|sale| sale.took <= SENT_WITHIN).collect(),
             ),
             Setup::Polls => {
                 let last = delays.iter().filter(|sale| sale.stock <= LAST_UNITS);
@@ -73,6 +74,17 @@ impl Report {
             self.detail(&format!(
                 "all {count} sales at {kind}: median {median} s, longest {longest} s"
             ));
+        }
+    }
+
+    pub(crate) fn feeds(&mut self, OverwrittenSales { count, late, .. }: &OverwrittenSales) {
+        let (seconds, prompt) = (CORRECTED_WITHIN / 1_000, count - late.len());
+        self.target(
+            late.is_empty(),
+            format!("sales that a feed overwrote, corrected in {seconds} s: {prompt} of {count}"),
+        );
+        for offer in late {
+            self.detail(offer);
         }
     }
 

@@ -10,12 +10,14 @@
 //! | `shops`, `merchant` | start the shops; start the node and use its API |
 //! | `trade` | carries out the events |
 //! | `offers` | follows the shops' quantities for the oracle, and times each sale |
+//! | `feeds` | follows the sales that a feed overwrites |
 //! | `incidents`, `story` | play the events that could put sold units on sale; check their steps |
 //! | `report` | prints the figures beside their targets |
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 #![expect(clippy::print_stdout, reason = "a run prints its progress and its figures")]
 
 mod clock;
+mod feeds;
 mod incidents;
 mod merchant;
 mod offers;
@@ -78,6 +80,7 @@ async fn run(plan: Plan) -> Vec<String> {
     report.audits(&shops, &merchant.audits());
     let failed = trade.outage().await;
     report.verdict("with the outage", &trade.offers.verdict(), true);
+    report.feeds(&trade.offers.overwritten);
     let cause = format!("shop_down/{failed}/shop_failing");
     report.alerts(&format!("an outage of {failed}"), &merchant.take_alerts(), &[cause]);
     merchant.look().await;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use base::clock::now_ms;
 use marketplace::random::Random;
 use marketplace::{Outage, ShopKind, SimulatedShop};
-use oracle::{Millis, Units};
+use oracle::{Millis, Units, Verdict};
 
 use crate::merchant::{LOOK_INTERVAL, Merchant};
 use crate::offers::Offers;
@@ -45,6 +45,8 @@ impl<'a> Trade<'a> {
                 self.plan.setup,
                 began.elapsed().as_secs()
             );
+            let Verdict { faults, late, .. } = self.offers.verdict();
+            tracing::info!(?faults, ?late, feeds = ?self.offers.overwritten.late, "so far");
         }
         self.rest().await;
     }
@@ -58,10 +60,11 @@ impl<'a> Trade<'a> {
             self.schedule(minute * MINUTE, Event::Sale { shown_min: 10 });
         }
         shop.set_outage(Outage::ServerError(503));
-        self.offers.had_outage = true;
+        (self.offers.had_outage, self.offers.down) = (true, Some(shop.options().kind));
         self.offers.judge.down(now_ms(), name);
         self.pass(OUTAGE).await;
         shop.set_outage(Outage::None);
+        self.offers.down = None;
         self.offers.judge.up(now_ms(), name);
         self.rest().await;
         name
@@ -104,6 +107,11 @@ impl<'a> Trade<'a> {
     async fn carry_out(&mut self, event: Event) {
         match event {
             Event::Sale { shown_min } => self.sell(shown_min),
+            Event::SaleOf { shop, item } => {
+                if self.shops[shop].available(&sku(item)) > Some(0) {
+                    self.order(shop, item, 1);
+                }
+            }
             Event::Payment(order) => self.shops[order.shop].pay(order.id).unwrap(),
             Event::Shipment(order) => {
                 self.shops[order.shop].ship(order.id).unwrap();
@@ -119,27 +127,40 @@ impl<'a> Trade<'a> {
                     .unwrap();
                 self.offers.restocked(order);
             }
-            Event::Receipt => {
-                // Its size follows the run's length, so that a feed's minutes weigh the same in the fill of each run.
-                let units = self.plan.length.div_ceil(2 * HOUR).cast_signed();
-                let mut csv = String::from("sku,quantity\n");
-                for item in (0..self.plan.stock.len()).filter(|_| self.random.chance(0.2)) {
-                    writeln!(csv, "{},{units}", sku(item)).unwrap();
-                    self.offers.received(item, units);
-                }
-                self.merchant.receive(csv).await;
-            }
+            Event::Receipt => self.receive().await,
         }
     }
 
-    /// Sells something, and schedules the rest of the order's life.
+    /// Books the receipt. Each shop sells one of its SKUs while the feeds are under way.
+    async fn receive(&mut self) {
+        // Its size follows the run's length, so that a feed's minutes weigh the same in the fill of each run.
+        let units = self.plan.length.div_ceil(2 * HOUR).cast_signed();
+        let items: Vec<usize> =
+            (0..self.plan.stock.len()).filter(|_| self.random.chance(0.2)).collect();
+        let mut csv = String::from("sku,quantity\n");
+        for &item in &items {
+            writeln!(csv, "{},{units}", sku(item)).unwrap();
+            self.offers.received(item, units);
+        }
+        for (shop, item) in (0..self.shops.len()).zip(items.into_iter().rev()) {
+            let after = self.random.below(3 * MINUTE);
+            self.schedule(after, Event::SaleOf { shop, item });
+        }
+        self.merchant.receive(csv).await;
+    }
+
     fn sell(&mut self, shown_min: Units) {
         let at = index(&mut self.random, self.shops.len());
         let (shop, units) = (&self.shops[at], if self.random.chance(0.15) { 2 } else { 1 });
         let is_shown =
             |item: &usize| shop.available(&sku(*item)) >= Some(shown_min.max(units.into()));
         let item = (0..10_000).map(|_| self.plan.wanted(&mut self.random)).find(is_shown);
-        let item = item.expect("the shop is sold out");
+        self.order(at, item.expect("the shop is sold out"), units);
+    }
+
+    /// Places an order, and schedules the rest of its life.
+    fn order(&mut self, at: usize, item: usize, units: u32) {
+        let shop = &self.shops[at];
         let order = Order { shop: at, id: shop.sell_one(&sku(item), units).unwrap(), item, units };
         let kind = shop.options().kind;
         let payment = match (kind, self.plan.setup) {
