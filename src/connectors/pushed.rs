@@ -86,10 +86,10 @@ const _: () = assert!(
 );
 
 impl FeedTimeouts {
-    /// The wait for a feed.
+    /// The wait for a feed. A sale that it overwrites stays on sale until its end is noticed.
     pub const FEED: Self = Self {
         first: Duration::from_secs(1),
-        max: Duration::from_secs(30),
+        max: Duration::from_secs(10),
         total: Duration::from_secs(1_200),
     };
 

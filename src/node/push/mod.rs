@@ -11,7 +11,8 @@
 //!
 //! No sale waits for a feed. The fastest-selling fifth of the listings never goes by feed. If a listing is sold while
 //! its feed is on its way, the sale is pushed at once. No channel says in which order it applies the two, so the feed's
-//! quantity counts as exposed until the feed has ended. Then the listing is read and corrected.
+//! quantity counts as exposed until the feed has ended. Then the listing is read, and pushed again even if it looks right,
+//! because readings may lag behind the feed.
 //!
 //! A call without an answer is repeated only if the channel knows idempotency keys (Shopify). Any other channel would
 //! set the quantity twice, over sales made in between, so the listing is read instead. After several failed readings
@@ -113,6 +114,8 @@ pub struct Pusher<A> {
     /// No feeds are sent before this time. Set when the channel limits feeds, or refused a whole feed without naming
     /// the row at fault.
     feeds_from: Mutex<Instant>,
+    /// The listings whose newer push a feed may have overwritten.
+    overwritten: Mutex<BTreeSet<String>>,
     /// Rounds for sales since the last round for anything else.
     sales_in_a_row: AtomicUsize,
 }
@@ -163,6 +166,7 @@ impl<A: ClusterView> Pusher<A> {
             lag: Mutex::default(),
             rests: AtomicBool::new(false),
             feeds_from: Mutex::new(Instant::now()),
+            overwritten: Mutex::default(),
             sales_in_a_row: AtomicUsize::new(0),
         }
     }
@@ -292,7 +296,7 @@ impl<A: ClusterView> Pusher<A> {
             return Ok(());
         }
         let results = self.feed(own, &rows).await?;
-        let mut existing = true;
+        let (mut existing, is_newest) = (true, self.newest(&rows));
         let mut became = rows.into_iter().zip(results);
         for (intent, count) in intents {
             let (mut sent, mut outcomes, mut unread) = (Rows::new(), Vec::new(), Vec::new());
@@ -300,6 +304,9 @@ impl<A: ClusterView> Pusher<A> {
                 // A reading does not tell what a feed will still do if it may not have ended.
                 let is_over = result != RowOutcome::Unknown;
                 let task = ListingTask::of(&row, if is_over { revision } else { 0 });
+                if result == RowOutcome::Confirmed && !is_newest(&row) {
+                    self.overwritten.lock().insert(row.place.sku.clone());
+                }
                 task.record(result, &mut outcomes, &mut unread);
                 sent.push((row, revision));
             }
@@ -356,8 +363,12 @@ impl<A: ClusterView> Pusher<A> {
             return Ok(());
         }
         let sold = self.sold_counts(&outcomes).boxed().await;
-        let remarks =
-            outcomes.iter().flat_map(|outcome| [self.set_aside(outcome), self.lagged(outcome)]);
+        let remarks = outcomes.iter().flat_map(|outcome| {
+            [
+                self.set_aside(outcome),
+                self.after_feed(lane, outcome).or_else(|| self.lagged(outcome)),
+            ]
+        });
         let remarks: Vec<Outcome> =
             remarks.flatten().chain(self.shipment_remarks(&outcomes)).collect();
         outcomes.extend(remarks);
@@ -411,6 +422,15 @@ impl<A: ClusterView> Pusher<A> {
             !state.before_0_3() && listing.is_some_and(|listing| listing.range.set_aside() != units)
         });
         differs.then(|| task.became(Settled::SetAside(units)))
+    }
+
+    /// The remark that forces a push after an overtaken feed. It follows the listing's next outcome, because the confirmation of
+    /// an earlier push would cancel it.
+    fn after_feed(&self, lane: Lane, outcome: &Outcome) -> Option<Outcome> {
+        let is_forced = lane == Lane::Urgent
+            && self.overwritten.lock().remove(&outcome.sku)
+            && self.cluster.read_state(|state| !state.before_0_3());
+        is_forced.then(|| self.listing_task(&outcome.sku, 0).became(Settled::Lagged))
     }
 
     /// The remark that forces a push, if a reading lags and was to settle open units, a shipment or a push.

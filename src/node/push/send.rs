@@ -292,7 +292,7 @@ impl<A: ClusterView> Pusher<A> {
 
     /// Returns a check that a row is still the newest push of its SKU, as far as this node knows. A feed must not set
     /// an older quantity after a sale was pushed.
-    fn newest(&self, rows: &[(QuantityRow, u64)]) -> IsNewest {
+    pub(super) fn newest(&self, rows: &[(QuantityRow, u64)]) -> IsNewest {
         let (cluster, channel) = (self.cluster.clone(), self.channel.name.clone());
         let revision = |(row, revision): &(QuantityRow, u64)| (row.place.sku.clone(), *revision);
         let revisions: BTreeMap<String, u64> = rows.iter().map(revision).collect();
