@@ -40,6 +40,7 @@ pub mod notes;
 mod process;
 mod registry;
 pub mod sent;
+pub(crate) mod shipments;
 mod topics;
 mod webhook_delays;
 
@@ -183,6 +184,7 @@ pub struct NodeMetrics {
     pub handover: OwnSignals,
     /// The pushes that channels may not show yet.
     pub sent: sent::SentPushes,
+    pub(crate) shipments: shipments::RecentShipments,
     /// The calls of each channel.
     meters: Mutex<BTreeMap<String, Arc<CallMeter>>>,
 }
@@ -336,6 +338,7 @@ impl NodeMetrics {
             notes: notes::Notes::default(),
             handover: OwnSignals::default(),
             sent: sent::SentPushes::default(),
+            shipments: shipments::RecentShipments::default(),
             meters: Mutex::default(),
             registry: Mutex::new(Registry::default()),
         };

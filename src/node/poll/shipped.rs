@@ -8,7 +8,7 @@ use futures::future::try_join_all;
 use state::Command;
 use state::command::Fact;
 use state::limits::MINUTE_MS;
-use state::listing::Listing;
+use state::listing::{Class, Listing};
 
 use super::{PROPOSE_TIMEOUT, PollPause, Poller};
 use crate::inbox::RecordStore;
@@ -52,32 +52,59 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         shipped: BTreeSet<(String, u64)>,
     ) -> Result<(), PollPause> {
         let name = self.channel.name.as_str();
-        let due: BTreeSet<String> = self.cluster.read_state(|state| {
-            let is_due = |(sku, at): &(String, u64)| {
-                let listing = state.data().listing(name, sku);
-                listing.is_some_and(|listing| is_due(&listing, *at))
-            };
-            shipped.into_iter().filter(is_due).map(|(sku, _)| sku).collect()
+        let (mut urgent, mut others) = (BTreeSet::new(), BTreeSet::new());
+        self.cluster.read_state(|state| {
+            for (sku, at) in shipped {
+                // An urgent request covers all ship nodes of a SKU.
+                let may_wait =
+                    !state.before_0_5() && state.data().listed_on(name, &sku).count() == 1;
+                match state.data().listing(name, &sku).and_then(|listing| urgency(&listing, at)) {
+                    Some(Class::Return) if may_wait => others.insert(sku),
+                    Some(_) => urgent.insert(sku),
+                    None => continue,
+                };
+            }
         });
+        self.metrics.shipments.record(name, urgent.union(&others));
+        let others = others.iter().map(|sku| (sku.as_str().into(), Class::Return));
+        self.request_readings(&others.collect::<Vec<_>>()).await;
         let report = async |sku| {
             let command =
                 Command::PushNow { channel: name.into(), sku: Some(sku), release_through: None };
             let committed = self.cluster.propose(&command, PROPOSE_TIMEOUT).await;
             committed.map(drop).map_err(|_| AcceptError::NotAgreed)
         };
-        try_join_all(due.into_iter().map(report)).await?;
+        try_join_all(urgent.into_iter().map(report)).await?;
         Ok(())
     }
 }
 
-/// Returns true if a listing needs a push because of units that were shipped at this time.
-fn is_due(listing: &Listing, shipped_at: u64) -> bool {
-    let times = [listing.range.observed(), listing.push.confirmed()]
-        .into_iter()
-        .flatten()
-        .map(|(_, time)| time);
-    // A listing that was never read will be read anyway. One with missing units is left alone: its order may be on its
-    // way, and a reading would give the units up.
-    times.max().is_some_and(|latest| latest < shipped_at + SHOWN_WITHIN_MS)
-        && listing.missing() == 0
+/// The class of the reading that a listing needs because of units that were shipped at this time.
+fn urgency(listing: &Listing, shipped_at: u64) -> Option<Class> {
+    // A listing that was never read will be read anyway.
+    let known = [listing.range.observed(), listing.push.confirmed()].into_iter().flatten();
+    let latest = known.map(|(_, time)| time).max()?;
+    // One with missing units is left alone: its order may be on its way, and a reading would give the units up.
+    let is_due = latest < shipped_at + SHOWN_WITHIN_MS && listing.missing() == 0;
+    // A pickup has many parcels, and sales must not wait for those that the listings were prepared for.
+    let is_prepared = listing.range.unshipped() > 0 || latest >= shipped_at;
+    is_due.then_some(if is_prepared { Class::Return } else { Class::Sale })
+}
+
+#[cfg(test)]
+mod tests {
+    use state::listing::ListingRecord;
+
+    use super::*;
+
+    #[test]
+    fn only_an_unexpected_shipment_is_as_urgent_as_a_sale() {
+        let class = |unshipped, read_at| {
+            let observed = Some((6, read_at));
+            let record = ListingRecord { observed, unshipped, ..ListingRecord::default() };
+            urgency(&Listing::from(record), 1_000)
+        };
+        assert_eq!([class(0, 0), class(2, 0)], [Some(Class::Sale), Some(Class::Return)]);
+        assert_eq!([class(0, 2_000), class(0, 61_000)], [Some(Class::Return), None]);
+    }
 }

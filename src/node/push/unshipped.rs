@@ -1,11 +1,11 @@
 //! Reports the units that a channel reserves for unshipped orders, and decides whether it deducts them when they ship.
 //!
 //! The evidence is a reading with fewer reserved units than the last reading or push. If the listing shows as much as
-//! before, the channel deducts. If it rose by these units, the channel resells. A cancellation that has not arrived looks
-//! the same, and only keeps listings lower until the next shipment.
+//! before, the channel deducts. If it rose by these units, the channel resells. A cancellation can look like either, so a
+//! poll must have found the shipment first.
 
 use state::command::{Outcome, Settled};
-use state::listing::Listing;
+use state::listing::{Listing, sku_of};
 
 use super::Pusher;
 use crate::replica::cluster_view::ClusterView;
@@ -31,6 +31,7 @@ impl<A: ClusterView> Pusher<A> {
                 Settled::Observed(_) | Settled::Confirmed | Settled::Followed { .. } => None,
                 _ => continue,
             };
+            let shown = shown.filter(|_| self.metrics.shipments.contains(name, sku_of(sku)));
             let listing = self.cluster.read_state(|state| state.data().listing(name, sku));
             let Some((listing, units)) = listing.zip(self.client.unshipped(&place)) else {
                 continue;

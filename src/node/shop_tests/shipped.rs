@@ -79,6 +79,36 @@ async fn a_listing_leaves_room_for_shipments_until_one_is_deducted() {
     }
 }
 
+// A cancellation raises the listing by its units, as a shipment does at an account that resells them.
+#[tokio::test]
+async fn a_cancellation_says_nothing_about_shipments() {
+    let market = Shop(open(ShopKind::Walmart, |_| {}).await);
+    let mut channel = undecided(&market);
+    let log = founded(&market, &channel, &["TEE"]);
+    log.adjust("TEE", 20 - 1_000);
+    channel.api.as_mut().unwrap().deducts_shipped = Some(true);
+    let stop = CancellationToken::new();
+    let pushing = push(&log, &channel, &stop);
+    rests_at(&log, &market, 20).await;
+    let order = market.sell(&[("TEE", 2)]).unwrap();
+    log.sold("shop", "TEE", 2);
+    rests_at(&log, &market, 18).await;
+    stop.cancel();
+    pushing.await.unwrap();
+    assert!(deducts(&log));
+
+    market.cancel(order).unwrap();
+    let sku = Some("TEE".into());
+    log.apply(state::Command::PushNow { channel: "shop".into(), sku, release_through: None });
+    let stop = CancellationToken::new();
+    let pushing = push(&log, &undecided(&market), &stop);
+    rests_at(&log, &market, 18).await;
+    assert!(deducts(&log));
+    stop.cancel();
+    pushing.await.unwrap();
+    market.shutdown().await;
+}
+
 /// Walmart sells two units, the rest of the stock goes elsewhere, and the order ships.
 async fn sell_out_and_ship(shipped: ShippedUnits, stock: i64) {
     let market = Shop(open(ShopKind::Walmart, |options| options.walmart_shipped = shipped).await);
