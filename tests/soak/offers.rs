@@ -232,6 +232,7 @@ impl<'a> Offers<'a> {
         let webhook = match self.setup {
             Setup::Webhooks => self.webhook(options.kind),
             Setup::Polls if options.kind == ShopKind::Amazon => Webhook::Lost,
+            Setup::Polls if self.down == Some(options.kind) => Webhook::Lost,
             Setup::Polls => Webhook::Late(hidden_for + MINUTE),
         };
         let known_after = match webhook {

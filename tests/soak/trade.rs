@@ -53,7 +53,7 @@ impl<'a> Trade<'a> {
 
     /// Takes the API of one shop down for a while, and returns the shop's name.
     pub(crate) async fn outage(&mut self) -> &'a str {
-        let shop = &self.shops[index(&mut self.random, self.shops.len())];
+        let shop = &self.shops[usize::try_from(self.plan.seed).unwrap() % self.shops.len()];
         let name = shop.options().name.as_str();
         for minute in (0..OUTAGE / MINUTE).step_by(2) {
             // An oversell would rightly be a second alert.
