@@ -32,8 +32,6 @@ const REPORT_BYTES_MAX: u64 = 64 << 20;
 const REPORT_VALUES_MAX: usize = 4_000_000;
 /// The wait after a rate limit. One feed is allowed every two minutes, after a burst.
 const LIMITED_MS: u64 = 60_000;
-/// After a raise by so few units, a reading of the old quantity more likely shows sales than a lag.
-const SOLD_MEANWHILE_MAX: i64 = 2;
 /// How often a missing report is requested.
 const TRIES: u32 = 4;
 
@@ -143,9 +141,7 @@ impl AmazonClient {
         for (row, _) in
             rows.iter().zip(&value).filter(|(_, outcome)| **outcome == RowOutcome::Confirmed)
         {
-            if !(0..=SOLD_MEANWHILE_MAX).contains(&(row.quantity - row.from)) {
-                self.recent.record(&row.place, ReadStock::plain(row.from), row.quantity);
-            }
+            self.recent.record(&row.place, ReadStock::plain(row.from), row.quantity);
         }
         Ok(TimedResponse { value, wait: Duration::ZERO })
     }

@@ -522,7 +522,7 @@ async fn a_reading_that_lags_behind_a_feed_is_not_believed() {
     let rows = [row("A", 100), row("B", 1)];
     assert_eq!(client.feed(&rows, "").await.unwrap().value, vec![RowOutcome::Confirmed; 2]);
     let read = client.read(&rows.map(|row| row.place)).await.unwrap();
-    assert_eq!(read.value, [Some(100), Some(0)]);
+    assert_eq!(read.value, [Some(100), Some(1)]);
 }
 
 /// A listing that counts as unknown gets no quantity any more, and goes on selling.
