@@ -219,10 +219,15 @@ impl<'a> Offers<'a> {
         }
     }
 
-    /// The delay of a shop's webhooks. Those of WooCommerce wait in a queue, which no poll can overtake during an outage.
+    /// The delay of a shop's webhooks.
     fn webhook(&self, kind: ShopKind) -> Webhook {
-        let is_queued = kind == ShopKind::WooCommerce && self.down == Some(kind);
-        if is_queued { Webhook::Late(MINUTE) } else { Webhook::Prompt }
+        match self.down.filter(|down| *down == kind) {
+            // They wait in a queue, which no poll can overtake now.
+            Some(ShopKind::WooCommerce) => Webhook::Late(MINUTE),
+            // They lack the order's status, so the order must be fetched.
+            Some(ShopKind::Ebay) => Webhook::Lost,
+            _ => Webhook::Prompt,
+        }
     }
 
     /// Records a sale whose order the shop lists only after `hidden_for`. Returns true if its units exist.
