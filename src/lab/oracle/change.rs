@@ -44,6 +44,13 @@ impl PendingChange {
         self.leeway = self.leeway.plus(leeway);
     }
 
+    /// Records the units of earlier increases that are still due. A sale cannot hasten them while the hub cannot know it.
+    pub(crate) const fn follows_increase(&mut self, units: Units) {
+        if self.leeway.more > 0 && units > 0 {
+            self.leeway.fewer += units;
+        }
+    }
+
     /// Excuses the change if a shown quantity lacks only untold events.
     pub(crate) fn excuse_by(&mut self, quantity: Units, held_back: Units) {
         let mut widened = self.clone();

@@ -477,8 +477,12 @@ impl Judge {
         for (name, (before, now)) in names.iter().zip(targets.into_iter().zip(targets_now)) {
             let is_own = cut.by == Some(name.as_str());
             let is_changed = !self.policy.is_split() && now != before;
-            let change = (is_changed && !is_own).then(|| pending(self, &stock, Some(name), now));
+            let mut change =
+                (is_changed && !is_own).then(|| pending(self, &stock, Some(name), now));
             let Some(offer) = stock.offers.get_mut(name) else { continue };
+            if let Some(change) = change.as_mut().filter(|_| !offer.changes.is_empty()) {
+                change.follows_increase(before - offer.shown());
+            }
             if is_own {
                 offer.free += units;
             }

@@ -569,3 +569,18 @@ fn a_finding_without_a_fault_is_a_false_alarm() {
     assert_eq!(missed(false), ["audits raised 1 false alarms: a shows 9"]);
     assert_eq!(missed(true), [""; 0]);
 }
+
+// A hub pushes a sale at once, with the receipt before it. It cannot do so before it has heard of the sale.
+#[test]
+fn an_untold_sale_leaves_a_receipt_its_own_window() {
+    let late = |webhook, set_at| {
+        let mut run = Run::shared(3);
+        run.take(0, &StockEvent::Received { units: 24 }).is_set(SECOND, "a", 27);
+        run.take(MINUTE, &StockEvent::Sold { channel: "a".into(), units: 1, webhook });
+        run.is_set(set_at, "b", 26);
+        run.judge.verdict(10 * MINUTE).whole.late
+    };
+    assert_eq!(late(Webhook::Late(MINUTE), 2 * MINUTE), 0);
+    assert_eq!(late(Webhook::Late(MINUTE), 6 * MINUTE), 1);
+    assert_eq!(late(Webhook::Prompt, 2 * MINUTE), 1);
+}
