@@ -161,6 +161,9 @@ pub enum Fact<T = String> {
         /// All such units so far, by line id. If it is empty, all cancelled units of the order are meant.
         lines: Vec<(String, i64)>,
     },
+    /// The shop reports who changed a quantity. In a poll, it must precede [`Fact::Looked`].
+    #[serde(rename = "since 5: Written")]
+    Written(StockWrite),
 }
 
 impl<T: Text> Fact<T> {
@@ -196,6 +199,39 @@ impl<T: Text> Fact<T> {
 pub trait Text: Deref<Target = str> + Serialize {}
 
 impl<T: Deref<Target = str> + Serialize> Text for T {}
+
+/// One change of a quantity, as the shop logged it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StockWrite {
+    /// Identifies the write on its channel: the state drops repeats, in any delivery. A number that
+    /// a restored or new log uses again needs another id.
+    pub id: String,
+    /// The channel's id of the item that holds the stock, as in [`Fact::Shown`].
+    pub listing: String,
+    /// The quantity just before the write. It may be negative.
+    pub old: i64,
+    /// The quantity just after the write. It may be negative.
+    pub new: i64,
+    /// The author of the write.
+    pub origin: WriteOrigin,
+    /// The time of the write, by the channel's clock.
+    pub at: Millis,
+}
+
+/// The author of a [`StockWrite`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum WriteOrigin {
+    /// A person in the shop's admin.
+    Person,
+    /// A product import.
+    Import,
+    /// Another program or plugin.
+    App,
+    /// An order, a cancellation or a refund. It is never an edit, and need not be reported.
+    Order,
+    /// A push. It is never an edit, and need not be reported.
+    Stockraft,
+}
 
 /// A request to erase personal data. A subject is the hash of a field that identifies a buyer or an order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

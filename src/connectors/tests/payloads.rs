@@ -194,6 +194,7 @@ pub(crate) fn assert_sound(parse_result: &ParseResult) {
                 );
             }
             Fact::Erase(_) => {}
+            Fact::Written(write) => assert!(is_name(&write.id) && is_name(&write.listing)),
             Fact::Mirror(types::fact::MirrorFact::Fulfilled(order)) => assert!(is_name(order)),
             Fact::Places(places) => {
                 let is_place = |(id, place): &(String, String)| is_name(id) && is_name(place);

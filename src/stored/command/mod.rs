@@ -47,7 +47,7 @@ use crate::stock::escrow::{QuotaGrant, Size};
 use crate::{Key, Millis, NodeId};
 
 pub use types::catalogue::ListingSpec;
-pub use types::fact::{Fact, Text};
+pub use types::fact::{Fact, StockWrite, Text, WriteOrigin};
 pub use types::movement::StockMove;
 pub use types::order::AssignedUnits;
 

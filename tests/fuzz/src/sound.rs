@@ -175,6 +175,7 @@ fn fact(fact: &Fact) {
         Fact::Catalogue(CatalogueFact::Changed(changed)) => product(changed),
         Fact::Catalogue(CatalogueFact::Deleted { id } | CatalogueFact::Outdated { id }) => name(id),
         Fact::Erase(_) => {}
+        Fact::Written(write) => name(&write.listing),
         // Lines that cannot be read, beside the others.
         Fact::Dead { reason, .. } => assert!(reason.starts_with("odd_line: "), "{reason}"),
         Fact::Fetched { .. }

@@ -118,6 +118,7 @@ fn fit_fact(node: &Node, channel: &str, fact: &mut Fact) {
         | Fact::Erp(_)
         | Fact::Catalogue(_)
         | Fact::Erase(_)
+        | Fact::Written(_)
         | Fact::ReasonOmitted { .. }
         | Fact::OutOfStock { .. }
         | Fact::Mirror(_) => {}
