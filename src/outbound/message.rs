@@ -2,6 +2,7 @@
 
 use config::NotifyConfig;
 use model::attention::{AttentionItem, AttentionList};
+use model::changes::ChangeDetails;
 use model::errors::worded;
 use model::labels::labelled;
 use model::stock::StockDetails;
@@ -21,12 +22,46 @@ pub struct Message<'a> {
     pub(crate) ending: String,
 }
 
-/// The products of a digest that are sold out, or those that are low.
-pub struct DigestSection {
+/// The sold-out products, the low products or the accepted edits of a digest.
+pub struct DigestSection<T> {
     /// Their number.
     pub count: usize,
     /// The first of them.
-    pub first: Vec<StockDetails>,
+    pub first: Vec<T>,
+}
+
+impl<T> DigestSection<T> {
+    /// The title, and a line for each entry. An empty section has no lines.
+    fn lines(&self, title: &str, describe: impl Fn(&T) -> String) -> Vec<String> {
+        if self.count == 0 {
+            return Vec::new();
+        }
+        let mut lines = vec![title.to_string()];
+        for entry in &self.first {
+            lines.push(format!("• {}", describe(entry)).replace(char::is_control, " "));
+        }
+        let more = self.count.saturating_sub(self.first.len());
+        lines.extend((more > 0).then(|| format!("• And {more} more.")));
+        lines.push(String::new());
+        lines
+    }
+}
+
+fn stock_line(stock: &StockDetails) -> String {
+    let name = stock
+        .name
+        .as_ref()
+        .map_or_else(|| stock.sku.clone(), |name| format!("{name} ({})", stock.sku));
+    format!("{name}: {} available, {} incoming", stock.for_sale(), stock.total.incoming)
+}
+
+fn edit_line(config: &NotifyConfig, change: &ChangeDetails) -> String {
+    let ChangeDetails { id, name, summary, .. } = change;
+    let page = config.console_url.as_ref().map_or_else(
+        || format!("change {id} under \"Changes\" in the console"),
+        |url| format!("{url}/console/changes/change?id={id}"),
+    );
+    format!("{name}: {summary}. To undo, open {page}")
 }
 
 /// The new items of one kind.
@@ -64,37 +99,25 @@ impl<'a> Message<'a> {
         }
     }
 
-    /// The digest of low and sold-out stock.
+    /// The digest of low stock, sold-out stock and accepted edits.
     #[must_use]
-    pub fn digest(config: &NotifyConfig, out: &DigestSection, low: &DigestSection) -> Self {
-        let mut text = Vec::new();
-        for (title, section) in [("Sold out", out), ("Low stock", low)]
-            .into_iter()
-            .filter(|(_, section)| section.count > 0)
-        {
-            text.push(title.into());
-            for stock in &section.first {
-                let name = stock
-                    .name
-                    .as_ref()
-                    .map_or_else(|| stock.sku.clone(), |name| format!("{name} ({})", stock.sku));
-                let (available, incoming) = (stock.for_sale(), stock.total.incoming);
-                text.push(
-                    format!("• {name}: {available} available, {incoming} incoming")
-                        .replace(char::is_control, " "),
-                );
-            }
-            let more = section.count.saturating_sub(section.first.len());
-            text.extend((more > 0).then(|| format!("• And {more} more.")));
-            text.push(String::new());
-        }
+    pub fn digest(
+        config: &NotifyConfig,
+        out: &DigestSection<StockDetails>,
+        low: &DigestSection<StockDetails>,
+        edits: &DigestSection<ChangeDetails>,
+    ) -> Self {
+        let mut text = out.lines("Sold out", stock_line);
+        text.extend(low.lines("Low stock", stock_line));
+        text.extend(edits.lines("Accepted edits", |change| edit_line(config, change)));
+        let edited = if edits.count > 0 { ", and accepted edits" } else { "" };
         let link = config.console_url.as_ref().map(|url| format!("{url}/console/reorder"));
         let ending = format!(
             "To order more, see {}",
             link.as_deref().unwrap_or("\"Reorder\" in the console")
         );
         Self {
-            subject: format!("stockraft: {} sold out, {} low", out.count, low.count),
+            subject: format!("stockraft: {} sold out, {} low{edited}", out.count, low.count),
             sections: Vec::new(),
             text,
             ending,

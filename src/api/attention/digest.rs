@@ -1,22 +1,44 @@
-//! The content of the digest of low and sold-out stock. `notify` sends it.
+//! The content of the digest of low stock, sold-out stock and accepted edits. `notify` sends it.
 
 use std::cmp::Reverse;
+
+use state::changes::ChangeKind;
+use state::limits::DAY_MS;
+use state::{Data, Key, Millis};
 
 use crate::AdminApi;
 use crate::http::view;
 use crate::stock::search::holds;
-use model::stock::StockCondition;
+use model::changes::ChangeDetails;
+use model::stock::{StockCondition, StockDetails};
 use node::replica::Frozen;
 use outbound::message::DigestSection;
 
-/// Products that a section names.
+/// Products or changes that a section names.
 const NAMED_MAX: usize = 50;
+/// A digest's time is committed after it is sent. The next one looks back this much further, for the edits in between.
+const OVERLAP_MS: Millis = 30_000;
+
+/// The accepted edits since the last digest that are not undone, newest first. The first digest covers a day.
+pub(super) fn edits(data: &Data, last: Option<Millis>) -> DigestSection<ChangeDetails> {
+    let since = last.map_or(data.now.saturating_sub(DAY_MS), |at| at.saturating_sub(OVERLAP_MS));
+    let recent = data.changes.by_id().iter().rev().take_while(|(_, change)| change.at >= since);
+    let found = recent.filter(|(_, change)| {
+        // All other movements come from an import, which has a hash of its content.
+        change.header.kind == ChangeKind::Movements
+            && change.header.digest == Key::default()
+            && change.undo.is_none()
+    });
+    let count = found.clone().count();
+    let first = found.take(NAMED_MAX).map(|(id, change)| crate::changes::details(*id, change));
+    DigestSection { count, first: first.collect() }
+}
 
 /// The sold-out products and the low ones, as the filters of the stock list find them. Best sellers come first.
 pub(super) fn sections(
     admin: &AdminApi,
     Frozen { data, index, .. }: &Frozen,
-) -> [DigestSection; 2] {
+) -> [DigestSection<StockDetails>; 2] {
     [StockCondition::Out, StockCondition::Low].map(|condition| {
         let found = data
             .stock

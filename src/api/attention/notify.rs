@@ -295,7 +295,7 @@ impl<'a> Sender<'a> {
         commit(self.admin, self.target.name(), RecipientEvent::Failed(reason)).await
     }
 
-    /// Mails the low and the sold-out products, if that is due. The first digest is due at once.
+    /// Mails the digest, if that is due. The first digest is due at once.
     async fn digest(&mut self, recipient: &Recipient) -> Result<(), Problem> {
         let Target::Mail(MailConfig { digest: Some(schedule), .. }) = self.target else {
             return Ok(());
@@ -310,8 +310,9 @@ impl<'a> Sender<'a> {
         let live = admin.clone();
         let [out, low] =
             admin.read_state(move |frozen, _| Ok(super::digest::sections(&live, frozen))).await?;
-        if out.count + low.count > 0 {
-            match self.send(&Message::digest(&admin.config.notify, &out, &low)).await {
+        let edits = super::digest::edits(admin.read().state().data(), recipient.digest_at);
+        if out.count + low.count + edits.count > 0 {
+            match self.send(&Message::digest(&admin.config.notify, &out, &low, &edits)).await {
                 Some(Ok(())) => commit(admin, name, RecipientEvent::Sent(Vec::new())).await?,
                 Some(Err(reason)) => return self.commit_failure(recipient, reason).await,
                 None => return Ok(()),

@@ -97,7 +97,7 @@ pub(super) fn is_broken_off(change: &Change) -> bool {
     change.undo.is_none() && !change.is_finished() && now_ms() >= change.touched + RUNNING_MS
 }
 
-fn details(id: u64, change: &Change) -> ChangeDetails {
+pub(super) fn details(id: u64, change: &Change) -> ChangeDetails {
     let status = match &change.undo {
         Some(_) if change.chunks > 0 => ChangeStatus::Undoing,
         Some(_) => ChangeStatus::Undone,
