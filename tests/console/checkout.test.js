@@ -21,6 +21,7 @@ test("a shop gets the plugin, is paired, and shows as protected", async () => {
   assert.ok(readFileSync(await download.path()).includes("stockraft/stockraft.php"));
   await page.getByRole("button", { name: "Show the pairing code" }).click();
   const { secret, urls } = JSON.parse(atob(await page.getByLabel("Pairing code").inputValue()));
+  await sees(page, "only for a shop on the same computer");
   await inspect(page, "checkout");
 
   const [body, seconds] = [JSON.stringify({ type: "status", at_ms: Date.now(), unchecked: 2 }), Math.floor(Date.now() / 1000)];

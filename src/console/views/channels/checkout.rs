@@ -24,6 +24,14 @@ struct PairingPart {
     pairing: CheckoutPairing,
 }
 
+impl PairingPart {
+    /// Returns true if no other machine can reach the code's addresses.
+    fn is_local(&self) -> bool {
+        let mut uris = self.pairing.urls.iter().filter_map(|url| url.parse::<hyper::Uri>().ok());
+        uris.all(|uri| uri.host().is_some_and(base::http::is_loopback))
+    }
+}
+
 /// The class and the text of a status.
 pub(super) fn pill(checkout: &CheckoutDetails) -> (&'static str, &'static str) {
     match checkout.status.known() {
