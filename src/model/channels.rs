@@ -334,6 +334,9 @@ pub struct DriftsDecision {
     pub through: String,
     /// True if the shop was correct.
     pub accept: bool,
+    /// The ids of the drifts to decide. By default, all up to `through` are decided.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub only: Option<Vec<String>>,
 }
 
 /// The result of a decision on the drifts of a shop.
@@ -341,8 +344,11 @@ pub struct DriftsDecision {
 pub struct DecidedDrifts {
     /// The shop's drifts that still wait for a decision.
     pub left: usize,
-    /// The change that has the adjustments, if there are any.
+    /// The change that has the adjustments, if there is exactly one.
     pub change: Option<u64>,
+    /// All changes that the decision made.
+    #[serde(default)]
+    pub changes: Vec<u64>,
 }
 
 /// Stock of which an ERP has another quantity on hand or free than the ledger, or whose count in the ERP is not taken yet.

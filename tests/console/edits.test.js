@@ -1,11 +1,13 @@
 // Edits in a shop's admin. Without this page, an import there would need one decision for each product.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { Node, Shop, eventually, inspect, open, sees, stop } from "./world.js";
+import { Node, Shop, eventually, inspect, mailServer, open, sees, stop } from "./world.js";
 
-after(stop);
+const mails = [];
+const smtp = mailServer(mails);
+after(() => stop().then(() => smtp.close()));
 
-test("overwritten edits are not blamed on anybody, and are accepted together", async () => {
+test("overwritten edits are not blamed on anybody, are accepted by selection, and appear in the digest", async () => {
   const [node, shop] = await Promise.all([Node.found(), Shop.start("woocommerce", "--items", "2", "--quantity", "20")]);
   const [page] = await Promise.all([open(node), shop.connect(node)]);
   shop.type("set SIM-001 15");
@@ -24,7 +26,21 @@ test("overwritten edits are not blamed on anybody, and are accepted together", a
   assert.equal(await page.getByLabel("Do you change stock").inputValue(), "accept");
   await sees(page, "20 → 12");
   await inspect(page, "edits");
-  await page.getByRole("button", { name: "Accept all" }).click();
+  const accept = page.getByRole("button", { name: "Accept selected" });
+  await page.getByLabel("Select SIM-002").check();
+  await accept.click();
+  await sees(page, "1 edit to decide");
+  await shop.shows({ "SIM-001": 20, "SIM-002": 12 });
+  await page.getByLabel("Select all").check();
+  await accept.click();
   await sees(page, "No edit waits for a decision");
   await shop.shows({ "SIM-001": 15, "SIM-002": 12 });
+
+  const [undone, kept] = (await node.api("GET", "/v1/changes")).items;
+  await node.api("POST", `/v1/changes/${undone.id}/undo`);
+  await new Promise((resolve) => smtp.listen(0, "127.0.0.1", resolve));
+  const mail = { server: `127.0.0.1:${smtp.address().port}`, from: "stock@shop.example", to: "ann@shop.example" };
+  await node.api("PUT", "/v1/settings/mail", { values: { ...mail, digest: "0 0 29 2 *", console_url: "https://stock.example" } });
+  const line = `• Edited in woocommerce: ${kept.summary}. To undo, open https://stock.example/console/changes/change?id=${kept.id}`;
+  await eventually(() => assert.ok(mails.join().includes(`Accepted edits\n${line}\n\n`), mails.join()));
 });

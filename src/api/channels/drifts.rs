@@ -1,9 +1,11 @@
 //! `/v1/drifts`: differences between channels and ledger that nothing explains, and an operator's decisions on them.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use axum::extract::State;
 use axum::http::HeaderMap;
+use futures::future::try_join_all;
 use state::command::reply::RequestOutcome;
 use state::command::{ApiRequest, RequestedChange};
 use state::listing::{EditUncertainty, ListingId, ListingKey};
@@ -13,6 +15,7 @@ use state::{Command, Data, Id};
 
 use super::erp;
 use crate::http::extract::{Json, Path, Query};
+use crate::http::propose::requester;
 use crate::http::view;
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
@@ -21,9 +24,12 @@ use model::channels::{
 };
 use model::page::{ListPage, Paging};
 use model::{Named as _, OpenEnum};
+use node::escrow::Requester;
 
 /// How long a channel may take to be read before its drift is accepted.
 const READ_WITHIN: Duration = Duration::from_secs(20);
+/// The decisions of a selection that are proposed at once.
+const DECISIONS_AT_ONCE: usize = 64;
 
 fn number(id: &str) -> Result<u64, Problem> {
     id.parse().map_err(|_| Problem::missing(format!("there is no drift {id:?}")))
@@ -226,10 +232,42 @@ pub(crate) async fn reject(
     decide(&admin, &headers, id, false).await
 }
 
-/// Accepts or rejects the drifts of a shop together, such as those of an import there.
+/// Decides the selected drifts among those that `decision` covers. Returns the log index of each decision.
+async fn decide_selected(
+    admin: &AdminApi,
+    headers: &HeaderMap,
+    decision: &ShopDecision,
+    selected: &BTreeSet<u64>,
+) -> Result<Vec<u64>, Problem> {
+    let (token, accept) = (requester(headers, &[])?.token, decision.accept);
+    admin.barrier().await?;
+    let mut open = Vec::new();
+    for (_, drift) in admin.read().state().data().drifts.of_shop(&decision.channel) {
+        let stays = drift.number > decision.through
+            || (accept && drift.edits.uncertainty == Some(EditUncertainty::Implausible));
+        if selected.contains(&drift.number) && !stays {
+            open.push(drift.number);
+        }
+    }
+    let mut indices = Vec::new();
+    for chunk in open.chunks(DECISIONS_AT_ONCE) {
+        let mut proposals = Vec::new();
+        for &drift in chunk {
+            // A drift's number is decided only once, so it needs no idempotency key.
+            let request = ApiRequest::Change(RequestedChange::Decide { drift, accept });
+            proposals.push(admin.submit_as(Requester { idempotency: None, token }, request));
+        }
+        let outcomes = try_join_all(proposals).await?;
+        indices.extend(outcomes.into_iter().map(|((index, _), _)| index));
+    }
+    Ok(indices)
+}
+
+/// Accepts or rejects all drifts of a shop, or a selection of them.
 ///
-/// The adjustments are one change, which can be undone. The listings are not read again. A drift stays if it is implausibly
-/// large, is of a kit, or if its listing has shown yet another difference. An ERP's stock is not concerned.
+/// The adjustments are one change, which can be undone. With `only`, each is a change of its own, and a repeated request
+/// does not name these again. The listings are not read again. A drift stays if it is implausibly large, is of a kit, or if
+/// its listing has shown yet another difference. An ERP's stock is not concerned.
 #[utoipa::path(post, path = "/v1/channels/{channel}/drifts", operation_id = "decide_drifts",
     tag = "channels", params(("channel" = String, Path),
         ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
@@ -239,19 +277,32 @@ pub(crate) async fn decide_all(
     State(admin): State<AdminApi>,
     Path(channel): Path<String>,
     headers: HeaderMap,
-    Json(DriftsDecision { through, accept }): Json<DriftsDecision>,
+    Json(DriftsDecision { through, accept, only }): Json<DriftsDecision>,
 ) -> Result<Json<DecidedDrifts>, Problem> {
     admin.check_channel(&channel)?;
     let content = format!("drifts\0{channel}\0{through}\0{accept}");
     let decision = ShopDecision { channel: channel.clone(), through: number(&through)?, accept };
-    let request = ApiRequest::Change(RequestedChange::DecideAll(decision));
-    let (index, response) = admin.submit(&headers, content.as_bytes(), request).await?;
-    if let RequestOutcome::Changed(Err(reason)) = response {
-        return Err(Problem::unprocessable("rejected", reason));
+    let mut changes = Vec::new();
+    if let Some(ids) = only {
+        let selected = ids.iter().map(|id| number(id)).collect::<Result<BTreeSet<_>, _>>()?;
+        let content = format!("{content}\0{}", ids.join(","));
+        let work = Box::pin(async {
+            changes = decide_selected(&admin, &headers, &decision, &selected).await?;
+            Ok::<(), Problem>(())
+        });
+        admin.done_once(&headers, &[content.as_bytes()], work).await?;
+    } else {
+        let request = ApiRequest::Change(RequestedChange::DecideAll(decision));
+        let (index, response) = admin.submit(&headers, content.as_bytes(), request).await?;
+        if let RequestOutcome::Changed(Err(reason)) = response {
+            return Err(Problem::unprocessable("rejected", reason));
+        }
+        changes.push(index);
     }
     admin.barrier().await?;
     let replica = admin.read();
     let data = replica.state().data();
-    let change = data.changes.by_id().contains_key(&index).then_some(index);
-    Ok(Json(DecidedDrifts { left: data.drifts.of_shop(&channel).count(), change }))
+    changes.retain(|index| data.changes.by_id().contains_key(index));
+    let change = if changes.len() == 1 { changes.first().copied() } else { None };
+    Ok(Json(DecidedDrifts { left: data.drifts.of_shop(&channel).count(), change, changes }))
 }

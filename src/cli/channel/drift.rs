@@ -19,12 +19,12 @@ pub(crate) enum DriftCommand {
     },
     /// Accepts the channel's quantity: reads it again, and adjusts the ledger.
     #[command(
-        after_help = "Example:\n  stockraft drift accept 17\n  stockraft drift accept --channel woo"
+        after_help = "Example:\n  stockraft drift accept 17\n  stockraft drift accept --channel woo --only 17,19,20"
     )]
     Accept(DecisionArgs),
     /// Keeps the ledger's quantity, and closes the drift without a movement.
     #[command(
-        after_help = "Example:\n  stockraft drift reject 17\n  stockraft drift reject --channel woo"
+        after_help = "Example:\n  stockraft drift reject 17\n  stockraft drift reject --channel woo --only 17,19,20"
     )]
     Reject(DecisionArgs),
 }
@@ -32,11 +32,14 @@ pub(crate) enum DriftCommand {
 #[derive(Args)]
 pub(crate) struct DecisionArgs {
     /// The id of the drift.
-    #[arg(required_unless_present = "channel", conflicts_with_all = ["channel", "dry_run"])]
+    #[arg(required_unless_present = "channel", conflicts_with_all = ["channel", "only", "dry_run"])]
     id: Option<String>,
     /// Resolve all drifts of this channel instead, after a preview.
     #[arg(long)]
     channel: Option<String>,
+    /// Resolve only these drifts of the channel, separated by commas.
+    #[arg(long, value_name = "IDS", value_delimiter = ',', requires = "channel")]
+    only: Vec<String>,
     #[command(flatten)]
     consent: Consent,
     #[command(flatten)]
@@ -87,14 +90,20 @@ fn add_column(rows: &mut Rows, heading: &str, cells: impl Iterator<Item = String
 }
 
 async fn decide_all(args: &DecisionArgs, accept: bool) -> Result<(), CommandError> {
-    let (DecisionArgs { consent, target, .. }, channel) =
+    let (DecisionArgs { only, consent, target, .. }, channel) =
         (args, args.channel.as_deref().unwrap_or_default());
     let call = calls::list_drifts().query(&DriftFilter { channel: Some(channel.into()) });
-    let drifts = fetch_all(target, call).await?;
+    let mut drifts = fetch_all(target, call).await?;
+    drifts.items.retain(|drift| only.is_empty() || only.contains(&drift.id));
     let own = drifts
         .items
         .iter()
         .filter(|response| response.channel == channel && response.location.is_none());
+    if let Some(id) = only.iter().find(|id| !own.clone().any(|drift| drift.id == **id)) {
+        return Err(CommandError::Operation(format!(
+            "no listing of {channel:?} has the drift {id:?}: see `stockraft drift list`"
+        )));
+    }
     let Some(newest) = own.clone().next_back() else {
         let reason = format!("no listing of {channel:?} has a drift: see `stockraft drift list`");
         return Err(CommandError::Operation(reason));
@@ -110,8 +119,15 @@ async fn decide_all(args: &DecisionArgs, accept: bool) -> Result<(), CommandErro
         return Ok(());
     }
     consent.require(&preview, if accept { "Accept them all?" } else { "Reject them all?" })?;
-    let decision = DriftsDecision { through: newest.id.clone(), accept };
+    let selection = (!only.is_empty()).then(|| only.clone());
+    let decision = DriftsDecision { through: newest.id.clone(), accept, only: selection };
     let decided = fetch(target, calls::decide_drifts(channel, &decision)).await?;
-    show(target, &decided, |decided| table!([decided], [change, left]));
+    show(target, &decided, |decided| {
+        if only.is_empty() {
+            table!([decided], [change, left])
+        } else {
+            table!([decided], [changes, left])
+        }
+    });
     Ok(())
 }

@@ -59,7 +59,7 @@ impl Action {
             Self::EndRestoreWait => "channel push {awaited} --end-restore-wait",
             Self::Redrive => "queue dlq|redrive deliveries",
             Self::DecideDrift => "drift accept|reject {drift}",
-            Self::DecideDrifts => "drift accept|reject --channel {channel}",
+            Self::DecideDrifts => "drift accept|reject --channel {channel} --only IDS",
             Self::DecideFeed => "feed accept|reject {feed}",
             Self::CloseOrder => "order close {channel} {order} --as shipped|cancelled",
             Self::ListDeliveries => "order list --waiting",

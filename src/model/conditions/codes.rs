@@ -225,7 +225,7 @@ codes! {
         "Say which side is right. Until then, no shop sells these units.";
     ManyDrifts = many_drifts(channel, count, products, withheld): Difference, Warning, DecideDrifts,
         "{count:listing} changed in {channel} without an order: {products}.",
-        "Review them, and accept or reject them together.< Until then, no shop sells the missing {withheld:unit}.>";
+        "Their causes may differ. Review each, and accept only those that are right.< Until then, no shop sells the missing {withheld:unit}.>";
     UnitsWaiting = units_waiting(channel, product, units): ShopWarning, Warning, Explain,
         "{channel} lacks {units:unit} of {product}, and its orders could not be checked. The units stay off sale.",
         "Check that the shop's orders are polled: until then, its quantities may not rise. If nobody bought the units, release them.",

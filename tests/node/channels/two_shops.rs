@@ -287,6 +287,17 @@ async fn an_import_in_a_shop_is_one_decision() {
     assert_eq!(group.unwrap()["total"], 1, "{attention}");
     assert!(seller.run(&["drift", "accept", "--channel", "woo", "--dry-run"]).contains("P-12"));
     assert_eq!(drifts().await[0]["withheld"], 40);
+    let listed = drifts().await;
+    let ids = [3, 7].map(|row| listed[row]["id"].as_str().unwrap());
+    for (shop, only) in [("woo", json!([])), ("store", json!(ids))] {
+        let decision = json!({ "through": ids[1], "accept": false, "only": only });
+        let response = seller.node().post(&format!("/v1/channels/{shop}/drifts"), &decision).await;
+        assert_eq!((response.status, drifts().await.len()), (200, 12), "{decision}");
+    }
+    seller.run(&["drift", "accept", "--channel", "woo", "--only", &ids.join(","), "--yes"]);
+    let left = drifts().await;
+    assert_eq!(left.len(), 10);
+    assert!(left.iter().all(|drift| !ids.contains(&drift["id"].as_str().unwrap())));
     seller.run(&["drift", "accept", "--channel", "woo", "--yes"]);
     assert_eq!(drifts().await, Vec::<Value>::new());
     assert_eq!(seller.node().get("/v1/stock/P-12").await["on_hand"], 60);

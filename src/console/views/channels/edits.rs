@@ -5,7 +5,7 @@ use serde::Deserialize;
 
 use super::named;
 use crate::filters::{self, address, counted};
-use crate::reply::{self, Done, Outcome};
+use crate::reply::{self, Done, Outcome, Rejection};
 use crate::visit::Visit;
 use client::calls;
 use model::channels::{DecidedDrifts, DriftDetails, DriftFilter, DriftsDecision};
@@ -49,12 +49,20 @@ pub(super) async fn decide(visit: &Visit) -> Outcome {
         channel: String,
         through: String,
         accept: bool,
+        /// The number of edits that the page showed.
+        rows: usize,
     }
-    let Input { channel, through, accept } = visit.input()?;
-    let call = calls::decide_drifts(&channel, &DriftsDecision { through, accept });
-    let DecidedDrifts { left, change } = visit.fetch(call).await?;
+    let Input { channel, through, accept, rows } = visit.input()?;
+    let selected = visit.values("drift");
+    if selected.is_empty() {
+        return Err(Rejection::new("Select at least one edit."));
+    }
+    // A whole page, such as that of an import, becomes one change with one undo.
+    let only = (selected.len() != rows).then_some(selected);
+    let call = calls::decide_drifts(&channel, &DriftsDecision { through, accept, only });
+    let DecidedDrifts { left, change, changes } = visit.fetch(call).await?;
     let done =
-        if change.is_some() { "The edits are recorded." } else { "The stock stays as it is." };
+        if changes.is_empty() { "The stock stays as it is." } else { "The edits are recorded." };
     let left = (left > 0).then(|| format!(" Still to decide: {}.", counted(left, "edit")));
     let done = Done::new(format!("{done}{}", left.unwrap_or_default()));
     Ok(crate::views::changes::undoable(done, change).into())
