@@ -58,7 +58,7 @@ fn stock_line(stock: &StockDetails) -> String {
 fn edit_line(config: &NotifyConfig, change: &ChangeDetails) -> String {
     let ChangeDetails { id, name, summary, .. } = change;
     let page = config.console_url.as_ref().map_or_else(
-        || format!("change {id} under \"Changes\" in the console"),
+        || "\"Changes\" in the console".to_string(),
         |url| format!("{url}/console/changes/change?id={id}"),
     );
     format!("{name}: {summary}. To undo, open {page}")

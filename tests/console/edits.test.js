@@ -41,6 +41,6 @@ test("overwritten edits are not blamed on anybody, are accepted by selection, an
   await new Promise((resolve) => smtp.listen(0, "127.0.0.1", resolve));
   const mail = { server: `127.0.0.1:${smtp.address().port}`, from: "stock@shop.example", to: "ann@shop.example" };
   await node.api("PUT", "/v1/settings/mail", { values: { ...mail, digest: "0 0 29 2 *", console_url: "https://stock.example" } });
-  const line = `• Edited in woocommerce: ${kept.summary}. To undo, open https://stock.example/console/changes/change?id=${kept.id}`;
-  await eventually(() => assert.ok(mails.join().includes(`Accepted edits\n${line}\n\n`), mails.join()));
+  const line = `Edited in woocommerce: ${kept.summary}. To undo, open https://stock.example/console/changes/change?id=${kept.id}`;
+  await eventually(() => assert.deepEqual(mails.join().replaceAll("=3D", "=").match(/Edited in .*/g), [line]));
 });
