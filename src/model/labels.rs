@@ -4,7 +4,7 @@
 //! label of its field instead.
 
 /// The labels of fields that are the same wherever they appear.
-const LABELS: [(&str, &str); 16] = [
+const LABELS: [(&str, &str); 17] = [
     ("api.location_id", "Channel location ID"),
     ("api.refresh_token", "Refresh token"),
     ("api.ru_name", "RuName"),
@@ -18,6 +18,7 @@ const LABELS: [(&str, &str); 16] = [
     ("orders.shipped", "Shipped statuses"),
     ("poll.every", "Poll interval"),
     ("poll.reach", "Order history"),
+    ("shop_moved", "Same shop, moved"),
     ("sites", "Other shop addresses"),
     ("sqs.queue_url", "URL of the SQS queue"),
     ("webhook_url", "Public address of stockraft"),

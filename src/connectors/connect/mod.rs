@@ -95,6 +95,8 @@ pub struct Examination {
     /// A text that is the same for all credentials and spellings of this shop, and for no other shop of the kind. Without
     /// it, the address counts. It is no secret.
     pub account: Option<String>,
+    /// The base URL to which the address redirects, if it does.
+    pub redirect: Option<String>,
     /// Settings that the checks have found or corrected. They replace the given ones, and an empty one removes its key.
     pub found: ChannelSettings,
     /// The places of the channel that no setting names.

@@ -33,6 +33,7 @@ impl Examination {
         if !response.status.is_redirection() {
             return false;
         }
+        self.redirect = Some(base_url(target, pages));
         let target = quoted(target.split(['?', '#']).next().unwrap_or_default());
         let fix = if target.contains("login") || !target.contains("://") {
             "A login or a maintenance page stands before the API. Let calls of the API pass it"

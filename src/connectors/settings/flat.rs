@@ -21,7 +21,7 @@ const VALUE_LEN_MAX: usize = 8_192;
 const RUN_LEN_MIN: usize = 16;
 
 /// Keys whose values nobody may see.
-const CREDENTIALS: [&str; 9] = [
+const CREDENTIALS: [&str; 10] = [
     "api.token",
     "api.consumer_key",
     "api.consumer_secret",
@@ -30,6 +30,8 @@ const CREDENTIALS: [&str; 9] = [
     "sqs.secret_access_key",
     "sqs.session_token",
     "secret",
+    // The secrets from before a shop moved, one in each line. They only verify requests.
+    "former_secrets",
     // The random text of a consent that is not finished.
     "consent",
 ];
@@ -183,7 +185,12 @@ impl ChannelSettings {
             }
             let mut path: Vec<&str> = key.splitn(3, '.').collect();
             let (last, value) = match path.pop() {
-                Some("secret") if path.is_empty() => ("secrets", vec![text.as_str()].into()),
+                Some("secret") if path.is_empty() => {
+                    let former = self.get("former_secrets").unwrap_or_default().lines();
+                    let secrets: Vec<&str> = std::iter::once(text.as_str()).chain(former).collect();
+                    ("secrets", secrets.into())
+                }
+                Some("former_secrets") if path.is_empty() => continue,
                 Some("secrets" | "name" | "kind") if path.is_empty() => {
                     return Err(format!("{key}: a connected channel has no such key"));
                 }

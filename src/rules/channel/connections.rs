@@ -93,6 +93,7 @@ impl Engine {
             is_secret_given,
             refresh_token,
             linking,
+            is_moved,
         } = new;
         let (all, former) = (&self.data.connections, self.data.channels.get(channel));
         let mut others = all.by_channel.iter().filter(|(name, _)| *name != channel);
@@ -106,11 +107,10 @@ impl Engine {
             ));
         }
         let known = all.by_channel.get(channel);
-        let is_at = |other: &Definition| {
-            other.settings.get("base_url") == definition.settings.get("base_url")
-        };
+        let url = definition.settings.get("base_url");
+        let is_at = |other: &Definition| other.settings.get("base_url") == url;
         let is_same_url = former.is_some_and(|channel| is_at(&channel.definition));
-        let is_same_shop = known.map_or(is_same_url, |old| old.account == account);
+        let is_same_shop = known.map_or(is_same_url, |old| is_moved || old.account == account);
         definition.shadow = !is_same_shop || former.is_none_or(|channel| channel.definition.shadow);
         let first = if definition.shadow { Stage::Catalogue } else { Stage::Done };
         let stage = match known {

@@ -160,6 +160,9 @@ pub struct NewConnection {
     pub refresh_token: Option<Key>,
     /// How far its listings link themselves, if that is to be set.
     pub linking: Option<LinkMode>,
+    /// True if the node has recognised the channel's shop at a new address.
+    #[serde(with = "formats::since_5")]
+    pub is_moved: bool,
 }
 
 /// An event of a channel's connection.

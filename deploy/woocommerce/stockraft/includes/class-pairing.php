@@ -16,6 +16,9 @@ final class Pairing {
 
 	private const URLS_MAX = 32;
 
+	/** The time between two attempts to resume at a new address. */
+	private const RESUME_S = 20;
+
 	/**
 	 * Takes checked values.
 	 *
@@ -58,9 +61,27 @@ final class Pairing {
 		return $is_private || str_starts_with( $url, 'https://' );
 	}
 
-	/** Returns the stored pairing, unless this site is a copy. */
+	/** Returns the stored pairing, unless this site is a copy. A copy may prove to be the moved shop when the request ends. */
 	public static function load(): ?self {
-		return self::is_copy() ? null : self::parse( (string) get_option( 'stockraft_code' ) );
+		if ( self::is_copy() ) {
+			add_action( 'shutdown', array( self::class, 'resume' ) );
+			return null;
+		}
+		return self::parse( (string) get_option( 'stockraft_code' ) );
+	}
+
+	/** Moves the pairing to this address, if a node has called it with a valid key and accepts it as the channel's. */
+	public static function resume(): void {
+		$code    = (string) get_option( 'stockraft_code' );
+		$pairing = self::parse( $code );
+		$is_node = function_exists( 'wc_get_user_agent' ) && str_starts_with( wc_get_user_agent(), 'stockraft/' );
+		if ( ! $pairing || ! $is_node || ! current_user_can( 'manage_woocommerce' ) || get_transient( 'stockraft_status_sent' ) ) {
+			return;
+		}
+		set_transient( 'stockraft_status_sent', 'unconfirmed', self::RESUME_S );
+		if ( ! is_wp_error( ( new Client( $pairing ) )->status( true, false ) ) ) {
+			self::save( $code );
+		}
 	}
 
 	/** Stores a pairing code for this site's address. */

@@ -3,6 +3,7 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `settings` | joins the given settings with those that the cluster has |
+//! | `moving` | recognises a shop at a new address |
 //! | `consent` | credentials that a seller grants on the service's own page |
 //! | `challenge` | the check of the public address that a service makes before it enables credentials |
 //! | `test` | the test of a channel against its service |
@@ -14,6 +15,7 @@
 pub(crate) mod challenge;
 pub(crate) mod consent;
 mod key;
+mod moving;
 pub(crate) mod opening;
 mod progress;
 mod settings;
@@ -115,16 +117,7 @@ async fn put(
     let linking = request.linking.as_ref().map(catalogue::mode).transpose()?;
     let mut requested = RequestedConnection::of(&admin, &name, request).await?;
     requested.complete()?;
-    let examined =
-        connect::examine(&name, requested.kind, &requested.settings, requested.is_secret_given);
-    let examined =
-        measured(admin.metrics.meter(&name), interactive(Box::pin(outside_budget(examined))));
-    let mut exam = tokio::time::timeout(CHECKS_TIMEOUT, examined).await.map_err(|_| {
-        Problem::unprocessable(
-            "connection",
-            "the channel responds too slowly for its checks: try again later",
-        )
-    })?;
+    let (mut exam, is_moved) = examine(&admin, &mut requested).await?;
     if let Some(channel) = admin.read().state().data().channels.get(&name) {
         exam.other_places.retain(|place| !channel.places.locations.contains_key(&place.id));
     }
@@ -136,12 +129,13 @@ async fn put(
     check_file(&admin, &channel, address)?;
     let new = NewConnection {
         definition: requested.definition(&channel, admin.config.ingest.dedup_window.0),
-        account: format!("{} {}", requested.kind, exam.account.as_deref().unwrap_or(address)),
+        account: requested.account(&exam, address),
         is_polled: channel.poll.every().0 > 0,
         is_secret_given: requested.is_secret_given,
         refresh_token: node::credentials::refresh_token(&requested.settings),
         settings: requested.seal(&admin)?,
         linking,
+        is_moved,
     };
     let target = |channel: &ChannelConfig| {
         (channel.webhook_address(), channel.sqs.as_ref().map(|sqs| sqs.queue_url.clone()))
@@ -158,6 +152,29 @@ async fn put(
     }
     admin.change(&command).await?;
     Ok(Json(ConnectionDetails { checks, ..progress::details(&admin, &name)? }))
+}
+
+/// Checks the shop within the time limit. Also returns true if it is the channel's shop at a new address.
+async fn examine(
+    admin: &AdminApi,
+    requested: &mut RequestedConnection,
+) -> Result<(Examination, bool), Problem> {
+    let meter = admin.metrics.meter(&requested.name);
+    let examined = Box::pin(async move {
+        let mut exam = connect::examine(
+            &requested.name,
+            requested.kind,
+            &requested.settings,
+            requested.is_secret_given,
+        )
+        .await;
+        let is_moved = Box::pin(moving::check(admin, requested, &mut exam)).await?;
+        Ok::<_, Problem>((exam, is_moved))
+    });
+    let examined = measured(meter, interactive(outside_budget(examined)));
+    tokio::time::timeout(CHECKS_TIMEOUT, examined).await.map_err(|_| {
+        settings::wrong("the channel responds too slowly for its checks: try again later")
+    })?
 }
 
 /// The results of the checks, or an error that lists all failures.

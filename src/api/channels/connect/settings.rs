@@ -26,9 +26,12 @@ const DEFINED: [&str; 7] = [
     "sells_from",
 ];
 
+/// The number of moves that a pairing outlasts.
+const FORMER_SECRETS_MAX: usize = 4;
+
 /// The settings of a channel that is being connected.
 pub(super) struct RequestedConnection {
-    name: String,
+    pub(super) name: String,
     pub(super) kind: ChannelKind,
     pub(super) settings: ChannelSettings,
     /// True if a person chose the secret of its webhooks.
@@ -38,12 +41,14 @@ pub(super) struct RequestedConnection {
     is_push_given: bool,
     is_sum_given: bool,
     /// The settings of its connection, if it has one.
-    stored: ChannelSettings,
+    pub(super) stored: ChannelSettings,
+    /// A person's answer to whether a new address is that of the same shop.
+    pub(super) shop_moved: Option<bool>,
     /// Why the credentials that the cluster has do not count.
     dropped: Option<String>,
 }
 
-fn wrong(reason: impl Into<String>) -> Problem {
+pub(super) fn wrong(reason: impl Into<String>) -> Problem {
     Problem::unprocessable("connection", reason)
 }
 
@@ -91,7 +96,7 @@ impl RequestedConnection {
             )));
         }
         admin.vault.prepare().await.map_err(Problem::not_begun)?;
-        let given: ChannelSettings =
+        let mut given: ChannelSettings =
             request.settings.iter().map(|(key, value)| (key, value.trim())).collect();
         if let Some(sum) = given.get("sells_from") {
             let sum: Vec<_> = ChannelSettings::items(sum).map(Into::into).collect();
@@ -110,6 +115,7 @@ impl RequestedConnection {
             is_push_given: given.get("push").is_some(),
             is_sum_given: given.get("sells_from").is_some(),
             stored: ChannelSettings::default(),
+            shop_moved: take_shop_moved(&mut given)?,
             dropped: None,
         };
         requested.join(admin, connection, draft.filter(|draft| draft.kind == kind.name()), given);
@@ -201,6 +207,9 @@ impl RequestedConnection {
         {
             self.settings.values.remove("credential_ends");
         }
+        if more.get("secret").is_some_and(|secret| self.settings.get("secret") != Some(secret)) {
+            self.settings.values.remove("former_secrets");
+        }
         self.settings.values.extend(more.values);
         self.settings.values.retain(|_, value| !value.is_empty());
     }
@@ -240,6 +249,26 @@ impl RequestedConnection {
         };
         self.settings.set("secret", &secret);
         Ok(secret)
+    }
+
+    /// Keeps accepting the secrets from before a move, because the plugin's key derives from one. They are sent nowhere.
+    /// A new secret that a person chose ends the pairing, as it does without a move.
+    pub(super) fn keep_pairing(&mut self) {
+        let replaced =
+            self.stored.get("secret").filter(|secret| self.settings.get("secret") != Some(*secret));
+        if self.is_secret_given && replaced.is_some() {
+            return;
+        }
+        let older = self.stored.get("former_secrets").unwrap_or_default().lines();
+        let all: Vec<&str> = replaced.into_iter().chain(older).take(FORMER_SECRETS_MAX).collect();
+        if !all.is_empty() {
+            self.settings.set("former_secrets", all.join("\n"));
+        }
+    }
+
+    /// The text that identifies the examined shop among all connections.
+    pub(super) fn account(&self, exam: &Examination, address: &str) -> String {
+        format!("{} {}", self.kind, exam.account.as_deref().unwrap_or(address))
     }
 
     /// Takes the settings that the checks have found, and returns the channel.
@@ -290,6 +319,16 @@ impl RequestedConnection {
             .vault
             .seal(&self.name, &stored)
             .ok_or_else(|| Problem::internal("the credentials cannot be encrypted".into()))
+    }
+}
+
+/// Removes the answer about a move, which counts for one request and is never stored.
+fn take_shop_moved(given: &mut ChannelSettings) -> Result<Option<bool>, Problem> {
+    match given.values.remove("shop_moved").as_deref() {
+        None | Some("") => Ok(None),
+        Some("yes" | "true") => Ok(Some(true)),
+        Some("no" | "false") => Ok(Some(false)),
+        Some(_) => Err(wrong("shop_moved: write yes or no")),
     }
 }
 

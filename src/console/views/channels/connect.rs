@@ -12,6 +12,7 @@ use crate::views::{changes, files};
 use crate::visit::Visit;
 use client::calls;
 use connectors::ChannelKind;
+use connectors::kind::CheckoutSupport;
 use model::OpenEnum;
 use model::connect::{
     ChallengeDetails, ConnectRequest, ConnectStage, ConnectionDetails, ConsentPage, KindDetails,
@@ -90,6 +91,12 @@ impl CredentialsPage {
                 Some(OptionalField { key, label: model::labels::label(key)?, hint })
             })
             .collect()
+    }
+
+    /// Returns true if the shop is connected, and can be recognised at a new address.
+    fn can_move(&self) -> bool {
+        let kind = ChannelKind::named(self.guide.kind.as_str());
+        self.known.is_some() && kind.is_some_and(|kind| kind.checkout == CheckoutSupport::Plugin)
     }
 
     fn is_required(&self, key: &KindKey) -> bool {

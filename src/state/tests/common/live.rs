@@ -55,6 +55,7 @@ pub fn connection(node: &Node, words: &[&str]) -> Command {
             is_secret_given: false,
             refresh_token: None,
             linking: None,
+            is_moved: false,
         })),
         Some(&"shop") => {
             let changes = node.state.data().changes.by_id();
