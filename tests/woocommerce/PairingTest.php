@@ -122,8 +122,10 @@ final class PairingTest extends PluginCase {
 		foreach ( $writes as [ , $function, $name ] ) {
 			'update_option' === $function ? update_option( $name, 1 ) : set_transient( $name, 1, 60 );
 		}
+		$GLOBALS['wpdb']->log = array();
 		define( 'WP_UNINSTALL_PLUGIN', true );
 		require PLUGIN . '/uninstall.php';
+		$this->assertNull( $GLOBALS['wpdb']->log );
 		$this->assertSame( array( 'home' ), array_keys( site()->options + site()->transients ) );
 	}
 

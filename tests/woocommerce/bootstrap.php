@@ -3,6 +3,7 @@
 
 use Stockraft\{Checkout, Client, Pairing, Reporter};
 
+require __DIR__ . '/database.php';
 require __DIR__ . '/wordpress.php';
 require __DIR__ . '/woocommerce.php';
 
@@ -15,6 +16,7 @@ abstract class PluginCase extends PHPUnit\Framework\TestCase {
 
 	protected function setUp(): void {
 		$GLOBALS['site'] = new Site();
+		$GLOBALS['wpdb'] = new Database();
 		require PLUGIN . '/stockraft.php';
 		site()->node = fn () => OK;
 		Pairing::save( self::code() );

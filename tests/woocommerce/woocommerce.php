@@ -6,6 +6,10 @@ final class RouteException extends Exception {
 }
 class_alias( RouteException::class, 'Automattic\WooCommerce\StoreApi\Exceptions\RouteException' );
 
+final class WC_REST_Exception extends Exception {
+	public function __construct( string $error_code, string $message, int $status ) { parent::__construct( $error_code, $status ); }
+}
+
 final class FeaturesUtil {
 	public static function declare_compatibility( string $feature ) { do_action( "compatible_$feature" ); }
 }
@@ -71,6 +75,14 @@ final class WC_Logger {
 
 function wc_get_order( int $id ) { return site()->orders[ $id ] ?? false; }
 function wc_get_product( int $id ) { return site()->products[ $id ] ?? false; }
+function wc_update_product_stock( WC_Product $product, int $units, string $operation = 'set' ) {
+	$value = sprintf( 'set' === $operation ? '%f' : 'meta_value %+f', $units );
+	$sql   = "UPDATE wp_postmeta SET meta_value = $value WHERE post_id = $product->id AND meta_key='_stock'";
+	if ( apply_filters( 'woocommerce_update_product_stock_query', $sql, $product->id, $units, $operation ) ) {
+		$product->stock = ( 'set' === $operation ? 0 : $product->stock ) + $units;
+	}
+}
+function wc_reduce_stock_levels() { wc_update_product_stock( wc_get_product( 18 ), -1, 'increase' ); }
 function wc_get_user_agent() { return site()->agent; }
 function wc_get_logger() { return new WC_Logger(); }
 function wc_add_notice( string $message, string $type ) { site()->notices[ $type ][] = apply_filters( "woocommerce_add_$type", $message ); }

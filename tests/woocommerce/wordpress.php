@@ -17,6 +17,7 @@ final class Site {
 	public array $notices    = array();
 	public array $requests   = array();
 	public string $agent     = 'Firefox';
+	public string $session   = 'cookie';
 	public bool $page_sent   = false;
 	/** Seconds that have passed for transients. */
 	public int $clock = 0;
@@ -31,7 +32,8 @@ final class WP_Error {
 }
 
 final class WP_REST_Request {
-	public function __construct( string $method, private string $route = '' ) {}
+	public function __construct( string $method, private string $route = '', private array $params = array() ) {}
+	public function get_param( string $name ) { return $this->params[ $name ] ?? null; }
 	public function get_route() { return $this->route; }
 	public function set_param( string $name, mixed $value ) {}
 }
@@ -60,12 +62,18 @@ function apply_filters( string $hook, mixed $value, mixed ...$more ) {
 function do_action( string $hook, mixed ...$arguments ) {
 	site()->fired[ $hook ] = 1;
 	foreach ( site()->hooks[ $hook ] ?? array() as [ $callback, $count ] ) {
-		$callback( ...array_slice( $arguments, 0, $count ) );
+		$GLOBALS['wp_current_filter'][] = $hook;
+		try {
+			$callback( ...array_slice( $arguments, 0, $count ) );
+		} finally {
+			array_pop( $GLOBALS['wp_current_filter'] );
+		}
 	}
 }
 function add_action( ...$arguments ) { add_filter( ...$arguments ); }
 function remove_action( ...$arguments ) { remove_filter( ...$arguments ); }
 function did_action( string $hook ) { return site()->fired[ $hook ] ?? 0; }
+function doing_action( string $hook ) { return in_array( $hook, $GLOBALS['wp_current_filter'], true ); }
 function did_filter( string $hook ) { return did_action( $hook ); }
 function register_deactivation_hook( string $file, callable $callback ) { add_action( 'deactivate', $callback ); }
 
@@ -104,6 +112,9 @@ function admin_url( string $path ) { return "/wp-admin/$path"; }
 function current_user_can() { return true; }
 function get_current_screen() { return (object) array( 'id' => 'edit-product' ); }
 function is_admin() { return false; }
+function wp_get_session_token() { return site()->session; }
+function wp_doing_cron() { return false; }
+function wp_cache_delete() {}
 function is_multisite() { return false; }
 function get_post_type( int $id ) { return isset( site()->products[ $id ] ) ? 'product' : 'page'; }
 function get_post_status( int $id ) { return site()->products[ $id ]->status ?? false; }

@@ -26,11 +26,15 @@ defined( 'ABSPATH' ) || exit;
 
 require_once __DIR__ . '/includes/class-checkout.php';
 require_once __DIR__ . '/includes/class-client.php';
+require_once __DIR__ . '/includes/class-origin.php';
 require_once __DIR__ . '/includes/class-pairing.php';
 require_once __DIR__ . '/includes/class-payload.php';
+require_once __DIR__ . '/includes/class-pushes.php';
 require_once __DIR__ . '/includes/class-quick-edit.php';
 require_once __DIR__ . '/includes/class-reporter.php';
 require_once __DIR__ . '/includes/class-settings.php';
+require_once __DIR__ . '/includes/class-stock.php';
+require_once __DIR__ . '/includes/class-write-log.php';
 
 add_action(
 	'before_woocommerce_init',
@@ -46,6 +50,11 @@ add_action(
 			$reporter->register();
 			( new Checkout( $client, $reporter ) )->register();
 			( new Quick_Edit() )->register();
+		}
+		if ( $client && Write_Log::is_on() ) {
+			( new Stock() )->register();
+			( new Pushes() )->register();
+			add_action( 'rest_api_init', array( Write_Log::class, 'register_route' ) );
 		}
 	}
 );

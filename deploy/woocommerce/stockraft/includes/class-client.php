@@ -100,6 +100,7 @@ final class Client {
 			return $response;
 		}
 		delete_option( 'stockraft_failures' );
+		Write_Log::maintain( true === ( $response['reads_writes'] ?? false ) );
 		$urls = array_merge( $this->pairing->urls, Pairing::valid_urls( $response['urls'] ?? null ) );
 		$all  = array_fill_keys( $urls, self::UNKNOWN_MS );
 		update_option( 'stockraft_latencies', array_intersect_key( $this->latencies(), $all ) + $all, false );

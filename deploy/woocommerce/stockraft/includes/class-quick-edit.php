@@ -1,6 +1,6 @@
 <?php
 /**
- * The guard against stale quantities in Quick Edit.
+ * The guard against stale quantities in Quick Edit and Bulk Edit.
  *
  * @package Stockraft
  */
@@ -15,7 +15,7 @@ defined( 'ABSPATH' ) || exit;
  * Keeps a product's stock if its quantity was left untouched.
  *
  * Quick Edit posts the quantity with which the list was loaded, and so restores the units sold since. WooCommerce guards
- * the product and variation forms itself, and Bulk Edit has no prefilled quantity.
+ * the product and variation forms itself.
  */
 final class Quick_Edit {
 
@@ -32,6 +32,14 @@ final class Quick_Edit {
 		add_action( 'admin_enqueue_scripts', static fn () => wp_add_inline_script( 'woocommerce_quick-edit', self::SCRIPT ), 20 );
 		add_action( 'woocommerce_product_quick_edit_end', array( $this, 'render' ) );
 		add_action( 'woocommerce_product_bulk_and_quick_edit', array( $this, 'keep_untouched' ), 9 );
+		add_filter( 'woocommerce_update_product_stock_query', array( $this, 'skip_unchanged' ), 10, 4 );
+	}
+
+	/** Drops the statement with which Bulk Edit writes back a quantity that is not to change. It could overwrite a sale. */
+	public function skip_unchanged( mixed $sql, mixed $id = 0, mixed $quantity = 0, mixed $operation = '' ): mixed {
+		// phpcs:ignore WordPress.Security.NonceVerification.Recommended -- WooCommerce checks the nonce before it saves.
+		$is_unchanged = isset( $_REQUEST['woocommerce_bulk_edit'] ) && empty( $_REQUEST['change_stock'] );
+		return $is_unchanged && 'set' === $operation && doing_action( 'woocommerce_product_bulk_and_quick_edit' ) ? '' : $sql;
 	}
 
 	/** Prints the field for the quantity that the form showed when it opened. */

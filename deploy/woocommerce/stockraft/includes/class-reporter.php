@@ -1,6 +1,6 @@
 <?php
 /**
- * Reports of orders, products and the plugin's status.
+ * Reports of orders, stock writes, products and the plugin's status.
  *
  * @package Stockraft
  */
@@ -37,6 +37,7 @@ final class Reporter {
 	private array $changes = array(
 		'release' => array(),
 		'order'   => array(),
+		'write'   => array(),
 		'product' => array(),
 	);
 
@@ -74,6 +75,7 @@ final class Reporter {
 		add_action( 'shutdown', array( $this, 'flush' ), PHP_INT_MAX );
 		add_action( 'woocommerce_order_status_failed', array( $this, 'release' ) );
 		add_action( 'woocommerce_order_status_pending_to_cancelled', array( $this, 'release' ) );
+		add_action( 'stockraft_write_logged', array( $this, 'note_write' ), 10, 2 );
 		if ( ! $this->finisher && ! $this->is_cli ) {
 			return;
 		}
@@ -94,6 +96,13 @@ final class Reporter {
 	/** Queues the release of an order's hold. It has the time of its cause, so that it cannot end the hold of a quick retry. */
 	public function release( int $order_id ): void {
 		$this->note( 'release', $order_id );
+	}
+
+	/** Queues the log from this request's first edit on. Other writes can wait for a poll. */
+	public function note_write( int $number, string $origin ): void {
+		if ( ! $this->changes['write'] && ! in_array( $origin, array( Origin::ORDER, Origin::STOCKRAFT ), true ) ) {
+			$this->note( 'write', $number );
+		}
 	}
 
 	/** Counts a checkout that proceeded without a response, and makes the status due. */
@@ -172,6 +181,7 @@ final class Reporter {
 					$is_done = Client::now_ms() < $deadline && match ( $kind ) {
 						'release' => $this->send_release( $id, $at_ms ),
 						'order'   => $this->send_order( $id ),
+						'write'   => $this->send_writes( $id, $deadline ),
 						'product' => $this->send_product( $id ),
 					};
 				} catch ( Throwable $error ) {
@@ -211,6 +221,17 @@ final class Reporter {
 		// A copy of another channel's order would count twice without its number. Polls read orders until the keys are known.
 		$keys = get_option( 'stockraft_original_keys' );
 		return is_array( $keys ) && $this->send_event( 'order', $id, $order->has_status( 'trash' ) ? null : Payload::order( $order, $keys ) );
+	}
+
+	/** Reports the log from a number on. The table omits writes that were rolled back. Returns false on failure. */
+	private function send_writes( int $first, int $deadline ): bool {
+		for ( $after = $first - 1; null !== $after; $after = $page['next'] ) {
+			$page = Write_Log::page( 0, $after );
+			if ( Client::now_ms() >= $deadline || is_wp_error( $page ) || is_wp_error( $this->client->report( $page, 'stock.written' ) ) ) {
+				return false;
+			}
+		}
+		return true;
 	}
 
 	/** Reports a product, unless it is a placeholder of the editor or the importer. Returns false on failure. */

@@ -26,11 +26,15 @@ const FILES: &[(&str, &str)] = embedded![
     "license.txt",
     "includes/class-checkout.php",
     "includes/class-client.php",
+    "includes/class-origin.php",
     "includes/class-pairing.php",
     "includes/class-payload.php",
+    "includes/class-pushes.php",
     "includes/class-quick-edit.php",
     "includes/class-reporter.php",
-    "includes/class-settings.php"
+    "includes/class-settings.php",
+    "includes/class-stock.php",
+    "includes/class-write-log.php"
 ];
 
 /// The start of the version's line in the plugin's header.
