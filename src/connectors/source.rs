@@ -79,6 +79,15 @@ pub trait OrderSource: Send + Sync + 'static {
         self.changes(since_ms, page).await
     }
 
+    /// One page of the stock writes that the shop's plugin has logged since a time. `newest_ms` is the shop's current time.
+    async fn stock_writes(
+        &self,
+        _since_ms: u64,
+        _page: Option<&str>,
+    ) -> Result<RecordsPage, ApiError> {
+        Ok(RecordsPage::default())
+    }
+
     /// Returns true if the polls alone use most of the pages of changes that the channel allows.
     fn has_scarce_pages(&self) -> bool {
         false

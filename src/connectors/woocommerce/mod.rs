@@ -35,9 +35,14 @@ const NOT_READ: &str = "the store does not know the REST key, or did not read it
 
 /// Makes the URL of a reading unique. `WordPress` forbids caching, but some caches in front of it ignore that.
 fn uncached(call: ApiCall) -> ApiCall {
+    call.query("_", &unique()).header("cache-control", "no-cache")
+}
+
+/// A text that no other call has.
+fn unique() -> String {
     static CALLS: AtomicU64 = AtomicU64::new(0);
     let nth = CALLS.fetch_add(1, Ordering::Relaxed);
-    call.query("_", &format!("{}-{nth}", clock::now_ms())).header("cache-control", "no-cache")
+    format!("{}-{nth}", clock::now_ms())
 }
 
 /// Limits a list to the records that changed since a time.

@@ -5,12 +5,15 @@ use channels::catalogue::{CataloguePage, ChangedProducts, LookupResult, SkippedP
 use channels::poll::{PolledRecord, RecordsPage};
 
 use super::orders::{WoocommerceOrders, is_in_trash};
-use super::parser::{OrderSettings, poll};
+use super::parser::{OrderSettings, poll, writes};
 use crate::OrderSource;
-use crate::api::ApiError;
+use crate::api::{ApiCall, ApiError};
 use crate::connect::{Subscribing, Subscriptions};
 use crate::settings::ChannelConfig;
 use crate::source::parsed_order;
+
+/// The route of the plugin's log.
+const WRITES: &str = "/wp-json/wc/stockraft/v1/writes";
 
 pub(super) struct WoocommerceSource(pub(super) WoocommerceOrders, pub(super) OrderSettings);
 
@@ -34,6 +37,21 @@ impl OrderSource for WoocommerceSource {
         let mut page = self.changes(since_ms, page).await?;
         page.next.take_if(|next| is_in_trash(next));
         Ok(page)
+    }
+
+    async fn stock_writes(
+        &self,
+        since_ms: u64,
+        page: Option<&str>,
+    ) -> Result<RecordsPage, ApiError> {
+        let call = ApiCall::get(WRITES)
+            .query("since_ms", &since_ms.to_string())
+            .query("after", page.unwrap_or("0"));
+        match self.0.send(call).await?.success() {
+            // The plugin was removed, or has no log yet.
+            Err(ApiError::NotFound(_)) => Ok(RecordsPage::default()),
+            body => writes::page(&body?).map_err(ApiError::Unreadable),
+        }
     }
 
     fn deletes(&self) -> bool {

@@ -29,6 +29,8 @@ pub(super) struct FullPolls {
     failures: u32,
     /// Cluster time at which the last finished poll began.
     pub(super) last_poll_at: Millis,
+    /// The shop's time until which that poll has read its stock writes.
+    pub(super) writes_until: Millis,
 }
 
 impl FullPolls {
@@ -44,6 +46,7 @@ impl FullPolls {
             rests_until: now,
             failures: 0,
             last_poll_at: 0,
+            writes_until: 0,
         }
     }
 
@@ -77,6 +80,7 @@ impl FullPolls {
         }
         self.due = Some(self.complete_at);
         if let Some(round) = finished {
+            self.writes_until = round.writes.until;
             (self.last_poll_at, self.failures, self.rests_until) = (round.committed, 0, now + REST);
         } else {
             self.rests_until = now + Backoff::new(RETRY_DELAY, self.every).delay(self.failures);

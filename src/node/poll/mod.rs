@@ -13,6 +13,7 @@
 //! | `full` | schedules the full polls that are described above |
 //! | `quick` | polls only the newest changes, as often as webhooks are late |
 //! | `round`, `pages` | keep one poll from page to page; bound its pages |
+//! | `writes` | reads the stock writes that a shop's plugin has logged |
 //! | `streak` | notices that polls keep failing while no order arrives |
 //! | `deleted` | finds orders that were deleted without a webhook |
 //! | `default_place` | asks for the place whose orders need no mapping |
@@ -54,6 +55,7 @@ mod skipped;
 mod streak;
 pub mod survey;
 pub mod upkeep;
+mod writes;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -299,6 +301,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         cluster_now: u64,
         walk: &mut deleted::DeletedOrdersWalk,
     ) -> bool {
+        full.round.get_or_insert_with(|| self.begin(cluster_now)).writes.until = full.writes_until;
         let (finished, mut done) = match self.poll(&mut full.round, cluster_now).await {
             Ok(finished) => (finished, Ok(())),
             Err(reason) => {
@@ -554,6 +557,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             round.begin_placed();
             return Ok(false);
         }
+        self.read_writes(round).await?;
         self.report_on_hand(round).await?;
         self.record_poll_end(round).await?;
         if let Some(cursor) = round.cursor() {

@@ -7,6 +7,7 @@ use base::Backoff;
 use state::erp::OnHand;
 
 use super::pages::PagesRead;
+use super::writes::WritesRead;
 use super::{PollPause, RETRY_DELAY};
 
 /// Smallest overlap of two polls, since some channels have times in whole seconds only.
@@ -38,6 +39,7 @@ pub(super) struct PollRound {
     pub(super) delays: u32,
     wait: Duration,
     pub(super) pages: PagesRead,
+    pub(super) writes: WritesRead,
     /// How long the channel took for the pages of a quick poll.
     pub(super) took: Duration,
     /// The quantities that an ERP has listed so far, by product and location.
@@ -60,6 +62,7 @@ impl PollRound {
             delays: 0,
             wait: Duration::ZERO,
             pages: PagesRead::default(),
+            writes: WritesRead::default(),
             took: Duration::ZERO,
             on_hand: BTreeMap::new(),
         }

@@ -5,6 +5,7 @@ use connectors::shopify::parser::poll as shopify;
 use serde_json::{Value, json};
 use state::command::Command;
 use state::command::origin::Lane;
+use state::sync::checkout::{CheckoutRequest, CheckoutStep, PluginVersion, ShopStatus};
 
 use super::*;
 use crate::fakes::{FakeCluster, FakeInbox};
@@ -83,6 +84,22 @@ impl OrderSource for Store {
         let page = json!({ "nodes": orders, "pageInfo": info });
         let response = json!({ "data": { "orders": page } }).to_string();
         shopify::orders(response.as_bytes()).map_err(ApiError::Refused)
+    }
+
+    /// Two pages, each of which asks for an order that is named after its request. The second fails while `unknown` is set.
+    async fn stock_writes(
+        &self,
+        since_ms: u64,
+        page: Option<&str>,
+    ) -> Result<RecordsPage, ApiError> {
+        if page.is_some() && self.unknown.swap(0, Ordering::Relaxed) > 0 {
+            return Err(ApiError::Unreachable("down".into()));
+        }
+        let order = format!("{since_ms}/{}", page.unwrap_or("1"));
+        let raw = json!(order);
+        let facts = ParseResult::Facts(vec![Fact::Reload { order, version: NOW }]);
+        let records = vec![PolledRecord::order(&raw, Ok(facts))];
+        Ok(RecordsPage { records, next: page.is_none().then(|| "2".into()), newest_ms: Some(NOW) })
     }
 
     fn deletes(&self) -> bool {
@@ -167,6 +184,29 @@ async fn a_note_is_agreed_on_behind_what_it_is_about() {
         bench.fetch().await;
         bench.agree(lanes[0]);
         assert!(bench.waits() || bench.committed() == 2, "fetched, and the order is not known");
+    }
+}
+
+// A poll that ends without the whole log would skip an edit whose report was lost. An older plugin has no log to ask for.
+#[tokio::test]
+async fn a_poll_ends_only_after_the_log_of_writes() {
+    for plugin in [None, PluginVersion::parse("1.1.0")] {
+        let mut bench = bench();
+        bench.poller.source =
+            Box::new(Store { on_a_page: 0, unknown: AtomicU32::new(1), ..store() });
+        let status = ShopStatus { is_active: true, plugin, ..ShopStatus::default() };
+        let request = CheckoutRequest { at: NOW, step: CheckoutStep::Status(status) };
+        bench.poller.cluster.apply(Command::Checkout { channel: "shop".into(), request });
+        let mut left = None;
+        assert_eq!(bench.poller.poll(&mut left, NOW).await.is_err(), plugin.is_some());
+        bench.agree(Lane::Urgent);
+        assert_eq!(bench.polled(), plugin.is_none());
+        bench.poller.poll(&mut left, NOW).await.unwrap();
+        bench.agree(Lane::Urgent);
+        let read: Vec<_> = bench.poller.waiting().into_iter().map(|(order, _)| order).collect();
+        let expected = plugin.map(|_| vec![format!("{NOW}/1"), format!("{NOW}/2")]);
+        assert_eq!(read, expected.unwrap_or_default());
+        assert!(bench.polled());
     }
 }
 

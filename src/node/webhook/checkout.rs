@@ -114,6 +114,8 @@ impl WebhookServer {
         {
             status.plugin = None;
         }
+        let reads_writes =
+            matches!(&request.step, CheckoutStep::Status(status) if status.plugin.is_some());
         let command = Command::Checkout { channel: channel.name.clone(), request };
         let reply = self.cluster.propose(&command, PROPOSE_TIMEOUT).await;
         let reply = reply.map_err(|error| retry_later(&error.to_string()))?;
@@ -132,7 +134,7 @@ impl WebhookServer {
                     self.cluster.read_state(|state| urls(&self.config, state.data(), channel));
                 let keys: Vec<_> =
                     channel.orders.iter().flat_map(|orders| &orders.original_keys).collect();
-                json!({ "result": "noted", "urls": urls, "original_keys": keys })
+                json!({ "result": "noted", "urls": urls, "original_keys": keys, "reads_writes": reads_writes })
             }
             _ => return Err(retry_later("the cluster did not accept the request")),
         };

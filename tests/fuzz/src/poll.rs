@@ -168,6 +168,7 @@ fn woocommerce(input: &[u8]) {
         woocommerce::parser::poll::order(body, &woocommerce::parser::OrderSettings::default())
     };
     orders(input, page, order, ("", ""));
+    twice(&stretched(input), woocommerce::parser::writes::page, sound::page);
     let catalogue = |body: &[u8]| {
         let list = woocommerce::parser::catalogue::rows(body).unwrap_or_default();
         let one = woocommerce::parser::catalogue::row(body).ok();

@@ -183,6 +183,40 @@ async fn only_the_paired_shop_holds_units() {
     );
 }
 
+// Without polls, only the report can prove an edit. A repeat must not count, but a number that a restored log reuses must.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reported_write_reaches_the_other_shop_once() {
+    let options = NAMES
+        .map(|name| ShopOptions { name: name.into(), ..shop(ShopKind::WooCommerce, &["MUG"]) });
+    let settings = "[[channel]]\nedits = \"accept\"\npoll = { every = \"0s\" }\nrate = { per_second = 100, burst = 100 }";
+    let adapt = |node: &mut Node| node.more = node.more.replace("[[channel]]", settings);
+    let seller = Seller::start(options.into(), adapt).await;
+    let (node, east) = (seller.node(), &seller.shops[0]);
+    seller.book("receipt", &["MUG"], 10).await;
+    seller.list(&seller.listings()).await;
+    let both_show = async |units: i64| {
+        for shop in &seller.shops {
+            shows(shop, &[("MUG", units)]).await;
+        }
+        seller.has("MUG", "on_hand", units).await;
+    };
+    both_show(10).await;
+    let mut events = PairedCheckout::pair(node, "east").await.unwrap();
+    events.path.push_str("/events");
+    events.headers.push(("x-wc-webhook-topic", "stock.written"));
+    let mut writes = Vec::new();
+    for (token, old, new) in [("a", 10, 16), ("b", 16, 13)] {
+        east.set_available("MUG", new).unwrap();
+        writes.push(json!({
+            "number": 1, "token": token, "listing": 1, "old": old, "new": new, "origin": "person", "at_ms": machine_ms(),
+        }));
+        let report = json!({ "writes": writes, "now_ms": machine_ms() });
+        let response = events.send(node, &report).await.unwrap();
+        assert!((200..300).contains(&response.status), "{}", response.text());
+        both_show(new).await;
+    }
+}
+
 // WordPress announces no update of an uploaded plugin, so a shop would keep an old one unnoticed.
 #[tokio::test]
 async fn only_an_older_plugin_is_offered_the_update() {
@@ -211,7 +245,7 @@ orders = { original_keys = ["_imported"] }
     ] {
         let mut request = status(0);
         request["plugin_version"] = json!(version);
-        woo.ask(node, &request).await.unwrap();
+        assert_eq!(woo.ask(node, &request).await.unwrap()["reads_writes"], is_valid);
         let details = node.get(PATH).await;
         assert_eq!(details["plugin_version"].as_str(), is_valid.then_some(version));
         assert_eq!(details["plugin_update"].is_string(), is_offered, "{version}");

@@ -9,6 +9,7 @@ mod settings;
 pub mod signature;
 #[cfg(test)]
 mod tests;
+pub mod writes;
 
 use channels::json::{self, shortened};
 use channels::{ParseResult, Parsed, Verified};
@@ -76,6 +77,7 @@ fn interpret(topic: &str, body: &[u8], settings: &OrderSettings) -> Result<Parse
             let id = bare(body)?.id.to_string();
             Ok(ParseResult::Facts(vec![Fact::Catalogue(CatalogueFact::Deleted { id })]))
         }
+        ("stock", "written") => writes::interpret(body),
         ("coupon" | "customer", _) => other(&resource_of(body)?),
         ("action", "woocommerce_product_set_stock" | "woocommerce_variation_set_stock") => {
             poke(event, body)

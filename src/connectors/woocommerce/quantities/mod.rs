@@ -4,11 +4,15 @@
 //! the results of its rows are. The store compares nothing: the last call wins. So each parent's
 //! variations are read right before they are set. A relative row has `inventory_delta` instead of `stock_quantity`, and its
 //! result tells what the store had.
+//!
+//! The plugin announces itself in the reading's response. It then applies each row atomically, once for its key, and refuses a
+//! quantity that would overwrite a change.
 
 mod deltas;
 mod sizes;
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -17,7 +21,7 @@ use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{WoocommerceSettings, uncached, unread_key};
+use super::{WoocommerceSettings, uncached, unique, unread_key};
 use crate::api::{ApiCall, ChannelApi, HttpResponse};
 use crate::compared::{self, NotShown, ReadFirst, Shown, UNKNOWN, put};
 use crate::outcome::{
@@ -34,6 +38,8 @@ const BATCH_MAX: usize = 100;
 const PATH: &str = "/wp-json/wc/v3/products";
 /// The fields of [`Product`]. A whole product is forty times as long.
 const FIELDS: &str = "id,type,manage_stock,stock_quantity";
+/// The header with which the plugin announces atomic updates.
+const ATOMIC: &str = "x-stockraft-atomic";
 const UNMANAGED: &str = "its stock is not managed: tick \"Stock management\" of the product, and in \
     WooCommerce > Settings > Products > Inventory";
 const OTHER_PRODUCTS: &str = "the response lists other products than were requested: exclude /wp-json/ from the site's cache";
@@ -50,6 +56,8 @@ pub struct WoocommerceClient {
     deltas: Mutex<ProvenDeltas>,
     /// The relative rows of the last push that the store may still be working on.
     pending: Mutex<Vec<QuantityRow>>,
+    /// True if the last reading had the header [`ATOMIC`].
+    is_atomic: AtomicBool,
 }
 
 /// A product or a variation, or the error for it.
@@ -97,6 +105,7 @@ impl WoocommerceClient {
             sizes,
             deltas: Mutex::default(),
             pending: Mutex::default(),
+            is_atomic: AtomicBool::default(),
         })
     }
 
@@ -119,12 +128,18 @@ impl WoocommerceClient {
         parent: Option<u64>,
         desired: &[(u64, QuantityRow)],
     ) -> Result<Vec<RowOutcome>, PushError> {
+        let key = self.is_atomic.load(Ordering::Relaxed).then(unique);
         let row = |(id, row): &(u64, QuantityRow)| {
-            if row.is_relative {
+            let mut update = if row.is_relative {
                 json!({ "id": id, "manage_stock": true, "inventory_delta": row.quantity - row.from })
             } else {
                 json!({ "id": id, "manage_stock": true, "stock_quantity": row.quantity })
+            };
+            if let (Some(key), Some(fields)) = (&key, update.as_object_mut()) {
+                fields.insert("stockraft_key".into(), json!(key));
+                fields.insert("stockraft_from".into(), json!(row.from));
             }
+            update
         };
         let rows: Vec<Value> = desired.iter().map(row).collect();
         let call = ApiCall::post(&path(parent)).segment("batch").json(&json!({ "update": rows }));
@@ -144,7 +159,8 @@ impl WoocommerceClient {
             // A row without a result may have been set.
             let row =
                 row_of(*id).and_then(|row| serde_json::from_value::<Product>(row.clone()).ok());
-            row.map_or(RowOutcome::Unknown, |row| row.became(sent, &mut self.deltas.lock()))
+            let is_added = |shown| key.is_some() || self.deltas.lock().is_added(*id, sent, shown);
+            row.map_or(RowOutcome::Unknown, |row| row.became(sent, is_added))
         };
         Ok(desired.iter().map(outcome).collect())
     }
@@ -188,6 +204,9 @@ impl ReadFirst for WoocommerceClient {
                 .query("per_page", &BATCH_MAX.to_string())
                 .query("_fields", FIELDS);
             let response = self.call(uncached(call), ids.len(), CallSort::Reading).await;
+            if let Ok(response) = &response {
+                self.is_atomic.store(response.headers.contains_key(ATOMIC), Ordering::Relaxed);
+            }
             let listed = match response.and_then(json_body) {
                 Ok(listed) => serde_json::from_value::<Vec<Product>>(listed).map_err(|_| {
                     PushError::Refused("the response is no list of products".into())
@@ -326,14 +345,14 @@ impl Product {
         }
     }
 
-    /// The result of a row.
-    fn became(&self, row: &QuantityRow, deltas: &mut ProvenDeltas) -> RowOutcome {
+    /// The result of a row. `is_added` tells from the shown quantity whether a difference was added.
+    fn became(&self, row: &QuantityRow, is_added: impl FnOnce(i64) -> bool) -> RowOutcome {
         if let Some(error) = &self.error {
             return error.became();
         }
         match (&self.manage_stock, self.stock_quantity.and_then(channels::json::whole_units)) {
             (Value::Bool(true), Some(shown)) if row.is_relative => {
-                if deltas.is_added(self.id, row, shown) {
+                if is_added(shown) {
                     row.resulted_in(shown)
                 } else {
                     RowOutcome::Untouched
@@ -352,6 +371,7 @@ impl Product {
 impl Fault {
     fn became(&self) -> RowOutcome {
         match self.data.as_ref().and_then(|data| data.status) {
+            Some(409) if self.code == "stockraft_stale" => RowOutcome::Stale,
             Some(408 | 429) => RowOutcome::Refused,
             Some(400..500) => RowOutcome::Failed(self.words()),
             // The store failed while it saved the product.

@@ -17,6 +17,7 @@ fn client(fake: &Fake) -> WoocommerceClient {
         sizes,
         deltas: Mutex::default(),
         pending: Mutex::default(),
+        is_atomic: AtomicBool::default(),
     }
 }
 
@@ -281,6 +282,32 @@ async fn store_with_results(results: &'static [i64]) -> Fake {
         async move { reply_with(200, body.to_string()) }
     })
     .await
+}
+
+/// A sale that cancels a raise would look like an ignored difference, and be overwritten. A reused key would drop a push.
+#[tokio::test]
+async fn the_plugin_gets_a_key_and_a_condition() {
+    let fake = Fake::start(|asked: FakeRequest| {
+        let product = |id: u64| json!({ "id": id, "manage_stock": true, "stock_quantity": 5 });
+        let error = json!({ "code": "stockraft_stale", "data": { "status": 409 } });
+        let body = if asked.method == "POST" {
+            json!({ "update": [product(93), { "id": 94, "error": error }] })
+        } else {
+            json!([product(93), product(94)])
+        };
+        let mut response = reply_with(200, body.to_string());
+        response.headers_mut().insert(ATOMIC, 1_u16.into());
+        std::future::ready(response)
+    })
+    .await;
+    let rows = [QuantityRow { is_relative: true, ..row("93", None, 5, 6) }, row("94", None, 5, 3)];
+    for _ in 0..2 {
+        let outcomes = client(&fake).set(&rows, "a").await.unwrap().value;
+        assert_eq!(outcomes, [RowOutcome::Followed { read: 4, quantity: 5 }, RowOutcome::Stale]);
+    }
+    let [first, second] = [1_usize, 3].map(|call| fake.asked()[call].json()["update"][1].clone());
+    assert_eq!(first["stockraft_from"], 5);
+    assert_ne!(first["stockraft_key"], second["stockraft_key"]);
 }
 
 /// PHP goes on after a gateway has given up. But a listing must not wait for a call that has ended, or was never sent.

@@ -1,0 +1,61 @@
+//! Reads the stock writes that a shop's plugin has logged, at the end of each full poll. This finds those whose report was lost.
+//!
+//! The log is read by time, because its numbers go back when the shop's database is restored. The cursor of orders moves only
+//! after the log was read, so it also serves a node that has restarted or taken over.
+
+use state::Millis;
+use state::limits::MINUTE_MS;
+
+use super::pages::{self, PagesRead};
+use super::round::PollRound;
+use super::{PollPause, Poller};
+use crate::inbox::RecordStore;
+use crate::replica::cluster_view::ClusterView;
+
+/// A write within a transaction appears in the log later than its time says.
+const OVERLAP_MS: Millis = MINUTE_MS;
+
+/// The progress of one poll in the log.
+#[derive(Debug, Default)]
+pub(super) struct WritesRead {
+    /// The shop's time at the end of the last complete reading, or 0.
+    pub(super) until: Millis,
+    page: Option<String>,
+    pages: PagesRead,
+}
+
+impl<A: ClusterView, S: RecordStore> Poller<A, S> {
+    /// Stores the new writes. After an error, it resumes at the same page.
+    pub(super) async fn read_writes(&self, round: &mut PollRound) -> Result<(), PollPause> {
+        let Some(earliest) = self.earliest_write(round.began) else { return Ok(()) };
+        let read = &mut round.writes;
+        let since = earliest.max(round.from).max(read.until.saturating_sub(OVERLAP_MS));
+        loop {
+            let page = self.source.stock_writes(since, read.page.as_deref()).await?;
+            let content = pages::content(&page);
+            for record in page.records {
+                self.keep_record(record).await?;
+            }
+            let Some(next) = page.next else {
+                read.until = page.newest_ms.map_or(read.until, |now| now.min(round.began));
+                return Ok(());
+            };
+            read.pages.count(content, &next).map_err(PollPause::Endless)?;
+            read.page = Some(next);
+            tokio::time::sleep(read.pages.pause()).await;
+        }
+    }
+
+    /// The time from which the state recognises a repeated write; `None` if the shop keeps no log. Each plugin that reports its
+    /// version keeps one.
+    fn earliest_write(&self, now: Millis) -> Option<Millis> {
+        let name = self.channel.name.as_str();
+        self.cluster.read_state(|state| {
+            let channel = state.data().channels.get(name)?;
+            let protection = state.data().protection(name);
+            let remembered = now.saturating_sub(channel.definition.dedup_window_ms);
+            let has_log = protection.is_active && protection.plugin().is_some();
+            has_log.then_some(remembered.max(channel.since))
+        })
+    }
+}
