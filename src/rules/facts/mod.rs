@@ -242,6 +242,10 @@ impl Engine {
                 self.shown(work, cause, named, (*quantity, *version), &delivery.topic);
                 Ok(())
             }
+            Fact::Written(write) => {
+                self.record_write(work, channel, write);
+                Ok(())
+            }
             Fact::Moved(moved) => self.moved(work, cause, moved),
             Fact::Reload { order, version } => self.reload(work, cause, order, *version),
             Fact::Fetched { order, asked } => {

@@ -164,8 +164,8 @@ impl Engine {
         withholds: bool,
     ) {
         let (size, was_withheld) = (edit.size(), self.data.withheld(&id.key, &id.sku));
-        let is_set_back =
-            self.data.listing_at(id).is_some_and(|listing| !listing.discrepancy.is_uncounted());
+        let discrepancy = self.data.listing_at(id).map(|listing| listing.discrepancy);
+        let is_set_back = discrepancy.as_ref().is_some_and(|found| !found.is_uncounted());
         let existing = self.data.drifts_mut().by_listing.get_mut(id);
         let retained = existing
             .as_deref()
@@ -182,6 +182,7 @@ impl Engine {
                 .is_implausible()
                 .then_some(EditUncertainty::Implausible)
                 .or(edit.marks.uncertainty),
+            origin: discrepancy.and_then(|found| found.traces().author_of(size, work.stamp.now)),
         };
         // A second writer causes the same difference again and again. It keeps its number, so that it can be accepted.
         if let Some(drift) = existing.filter(|drift| drift.units == units) {

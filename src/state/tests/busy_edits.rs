@@ -12,7 +12,7 @@ use proptest::test_runner::{RngAlgorithm, TestRng};
 use state::Millis;
 use state::channel::Definition;
 use state::command::reply::PushStep;
-use state::command::{Command, Fact, Settled};
+use state::command::{Command, Fact, Settled, StockWrite, WriteOrigin};
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, MINUTE_MS, SECOND_MS};
 use state::order::OrderTraits;
@@ -29,6 +29,13 @@ enum Call {
     Read(PushStep),
     Write { read: i64, step: PushStep },
     Settle { revision: u64, result: Settled },
+}
+
+/// The way in which a shop reports an edit.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Report {
+    Quantity,
+    Write,
 }
 
 /// The events in 100 seconds.
@@ -115,12 +122,24 @@ impl BusyShop {
         }
     }
 
-    fn edit(&mut self) {
+    fn edit(&mut self, report: Option<Report>) {
         let is_delivery = self.dice.random_range(0..2) == 0;
         let units = self.dice.random_range(if is_delivery { 12..50 } else { -4..0 });
         self.shop.add("MUG", units);
         self.shelf += units;
         let (listing, quantity, version) = ("a/MUG".into(), self.shop.shows("MUG"), self.node.now);
+        if report == Some(Report::Write) {
+            let write = Fact::Written(StockWrite {
+                id: version.to_string(),
+                listing: "a/MUG".into(),
+                old: quantity - units,
+                new: quantity,
+                origin: WriteOrigin::Person,
+                at: version,
+            });
+            self.unpolled.push(write.clone());
+            self.send_webhook(write);
+        }
         self.send_webhook(Fact::Shown { listing, sku: None, location: None, quantity, version });
     }
 
@@ -193,7 +212,7 @@ enum Miss {
 fn play(
     kind: &'static str,
     pace: Pace,
-    edits: bool,
+    edits: Option<Report>,
     seeds: std::ops::Range<u8>,
 ) -> BTreeMap<Miss, Vec<u8>> {
     let mut misses: BTreeMap<Miss, Vec<u8>> = BTreeMap::new();
@@ -201,7 +220,7 @@ fn play(
         let mut run = BusyShop::new(kind, seed);
         // The first reading has nothing to compare with, so no order may cross it.
         (0..20).for_each(|_| run.step(STEP_MS));
-        let mut edit_at = edits.then_some(run.node.now + 10 * SECOND_MS);
+        let mut edit_at = edits.map(|_| run.node.now + 10 * SECOND_MS);
         for _ in 0..MINUTE_MS / STEP_MS {
             run.step(STEP_MS);
             run.trade(pace);
@@ -209,7 +228,7 @@ fn play(
             let is_unknowable =
                 kind == "amazon" && matches!(run.call, Some((Call::Write { .. }, ..)));
             if edit_at.take_if(|at| *at <= run.node.now && !is_unknowable).is_some() {
-                run.edit();
+                run.edit(edits);
             }
         }
         run.rest();
@@ -241,7 +260,7 @@ const RUSH: Pace = Pace { sales: 50, cancellations: 5 };
 /// Plays 200 edits. A known miss is a defect with its number of runs: it must not grow, and leaves the list when it is fixed.
 #[expect(clippy::print_stdout, reason = "the test runner lists the known misses")]
 fn assert_exact(kind: &'static str, pace: Pace, known_misses: &[(Miss, usize)]) {
-    let mut misses = play(kind, pace, true, 0..200);
+    let mut misses = play(kind, pace, Some(Report::Quantity), 0..200);
     for (miss, known) in known_misses {
         let seeds = misses.remove(miss).unwrap_or_default();
         println!("known miss: edits at {kind}, {pace:?}: {miss:?} in {} of 200", seeds.len());
@@ -255,7 +274,7 @@ fn assert_exact(kind: &'static str, pace: Pace, known_misses: &[(Miss, usize)]) 
 #[test]
 fn sales_alone_change_no_stock_and_ask_nothing() {
     for kind in ["shopify", "woocommerce"] {
-        assert_eq!(play(kind, RUSH, false, 0..60), [].into(), "{kind}");
+        assert_eq!(play(kind, RUSH, None, 0..60), [].into(), "{kind}");
     }
 }
 
@@ -272,6 +291,11 @@ fn edits_among_sales_at_woocommerce() {
     assert_exact("woocommerce", SALES_ONLY, &[(Miss::Question, 4)]);
     assert_exact("woocommerce", BUSY, &[(Miss::ReportedError, 7), (Miss::Question, 6)]);
     assert_exact("woocommerce", RUSH, &[(Miss::ReportedError, 54), (Miss::Question, 46)]);
+}
+
+#[test]
+fn reported_writes_among_sales_are_all_exact() {
+    assert_eq!(play("woocommerce", RUSH, Some(Report::Write), 0..200), [].into());
 }
 
 // Amazon's pushes overwrite sales.

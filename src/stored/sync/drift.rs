@@ -8,6 +8,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
+use types::fact::WriteOrigin;
 
 use crate::collections::dedup::Expiring;
 use crate::limits::{CLOCKS_APART_MS, DRIFT_KEEP_MS, DRIFTS_MAX, OVERWRITE_KEEP_MS};
@@ -41,6 +42,9 @@ pub struct DriftEdits {
     pub typed: Option<i64>,
     /// The reason why the last edit was not accepted.
     pub uncertainty: Option<EditUncertainty>,
+    /// The author of the last edit, if the shop reported it.
+    #[serde(with = "formats::since_5")]
+    pub origin: Option<WriteOrigin>,
 }
 
 /// A decision on all drifts of a shop.

@@ -13,9 +13,11 @@
 //! | --- | --- |
 //! | `uncertainty` | finds the reasons to ask a person |
 //! | `recording` | records edits as changes, and takes them back for late orders and receipts |
+//! | `writes` | records the edits that a shop reports with their author, without a reading |
 
 pub(crate) mod recording;
 mod uncertainty;
+mod writes;
 
 use alloc::vec::Vec;
 
@@ -152,16 +154,7 @@ impl Engine {
         else {
             return;
         };
-        let is_certain = before.range.unanswered().is_none() && before.range.late().is_none();
-        if unseen >= DRIFT_MIN
-            && is_certain
-            && before.discrepancy.traces().time_of(Trace::LateSales, now).is_some()
-        {
-            // Either sales during an outage used up a typed raise, or these orders never lowered
-            // the shop.
-            let edit = Edit { units: unseen, found_at: now, ..Edit::default() };
-            self.add_edit_to_drift(work, id, edit.doubted(Some(EditUncertainty::Orders)), false);
-        }
+        self.review_late_sales(work, id, before, unseen);
         let is_new = |found: &Difference| {
             found.since == now && !before.discrepancy.unexplained().found().contains(found)
         };
@@ -214,6 +207,34 @@ impl Engine {
         }
     }
 
+    /// Asks about `unseen` units of late orders, which a reading did not find gone.
+    fn review_late_sales(
+        &mut self,
+        work: &mut Work,
+        id: &ListingId,
+        before: &Listing,
+        unseen: i64,
+    ) {
+        let now = work.stamp.now;
+        let is_certain = before.range.unanswered().is_none() && before.range.late().is_none();
+        // A shop that reports its writes has reported any raise that the sales hid.
+        let reports_writes = before
+            .discrepancy
+            .traces()
+            .recent(now)
+            .any(|(trace, _)| matches!(trace, Trace::Accepted(edit) if edit.is_exact));
+        if unseen >= DRIFT_MIN
+            && !reports_writes
+            && is_certain
+            && before.discrepancy.traces().time_of(Trace::LateSales, now).is_some()
+        {
+            // Either sales during an outage used up a typed raise, or these orders never lowered
+            // the shop.
+            let edit = Edit { units: unseen, found_at: now, ..Edit::default() };
+            self.add_edit_to_drift(work, id, edit.doubted(Some(EditUncertainty::Orders)), false);
+        }
+    }
+
     /// Records an edit, or lists it for a person.
     pub(super) fn evaluate_edit(
         &mut self,
@@ -231,20 +252,11 @@ impl Engine {
         if mode == EditMode::Overwrite {
             return self.add_edit_to_drift(work, id, edit, false);
         }
-        let mut twins = self.siblings(id);
-        twins.retain(|(_, twin)| {
-            twin.discrepancy.unexplained().edits().any(|found| edit.is_like(found))
-        });
-        // An order has explained the twin, so this number is a copy of that sale.
-        let is_copy = edit.marks.has_twin && twins.is_empty();
         edit = edit.doubted(self.uncertainty_of(id, listing, edit));
+        let has_twin = self.merge_twins(id, edit);
+        // An order has explained the twin, so this number is a copy of that sale.
+        let is_copy = edit.marks.has_twin && !has_twin;
         edit = edit.doubted(is_copy.then_some(EditUncertainty::Repeated));
-        for (twin, _) in twins {
-            self.forget_twins(&twin, |found| edit.is_like(found));
-        }
-        if let Some(trace) = edit.trace() {
-            self.trace(id, trace);
-        }
         let evaluated =
             |listing: &mut Listing| listing.record_evaluated(edit.marks.masked, edit.found_at, now);
         if self.change_listing(id, evaluated) == Some(true) || edit.marks.is_inexact {
@@ -262,6 +274,21 @@ impl Engine {
             channel.second_writer.fell_within(channel.order_timeout_ms(), now)
         });
         self.add_edit_to_drift(work, id, edit, is_large && !is_emptied);
+    }
+
+    /// Lets an edit stand for its twins, including those found later. Returns true if one was waiting.
+    fn merge_twins(&mut self, id: &ListingId, edit: Edit) -> bool {
+        let mut twins = self.siblings(id);
+        twins.retain(|(_, twin)| {
+            twin.discrepancy.unexplained().edits().any(|found| edit.is_like(found))
+        });
+        for (twin, _) in &twins {
+            self.forget_twins(twin, |found| edit.is_like(found));
+        }
+        if let Some(trace) = edit.trace() {
+            self.trace(id, trace);
+        }
+        !twins.is_empty()
     }
 
     /// Requests a count because the edit found at `found_at` may have a wrong size. Skips locations

@@ -51,7 +51,8 @@ impl Engine {
         }
         self.record_on_hand(&movement);
         self.keep_edit(work, channel, first);
-        self.trace(id, Trace::Accepted(AcceptedEdit { change, units, found_at }));
+        let accepted = AcceptedEdit { change, units, found_at, is_exact: edit.is_exact };
+        self.trace(id, Trace::Accepted(accepted));
         self.mark_recorded(id, units, edit.marks.typed);
         if self.data.drifts.by_listing.get(id).is_some_and(|drift| drift.is_corrected_by(edit)) {
             self.data.drifts_mut().forget(id);
@@ -96,7 +97,7 @@ impl Engine {
                 .discrepancy
                 .traces_mut()
                 .accepted_mut(now)
-                .filter(|edit| occurred <= edit.found_at + apart)
+                .filter(|edit| !edit.is_exact && occurred <= edit.found_at + apart)
             {
                 let taken = (sign * edit.units).min(left);
                 if taken > 0 {
@@ -158,7 +159,7 @@ impl Engine {
         for ReplacedEdit { listing_id, edit, is_received } in
             core::mem::take(&mut self.replaced_edits)
         {
-            let AcceptedEdit { change, units, found_at } = edit;
+            let AcceptedEdit { change, units, found_at, .. } = edit;
             let is_undone =
                 self.data.changes.by_id().get(&change).is_some_and(|change| change.undo.is_some());
             let Some(location) = self.edited_location(&listing_id) else { continue };

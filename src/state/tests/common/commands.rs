@@ -110,6 +110,16 @@ fn fact(taste: Taste) -> BoxedStrategy<Fact> {
             9 if is_wild && removal != Removal::Fulfilled => {
                 Fact::OutOfStock { order, version, lines: vec![(line, quantity)] }
             }
+            6 if is_wild && removal != Removal::Fulfilled => {
+                Fact::Written(state::command::StockWrite {
+                    id: format!("{order} {version}"),
+                    listing: line,
+                    old: 3,
+                    new: quantity,
+                    origin: state::command::WriteOrigin::Person,
+                    at: version,
+                })
+            }
             5..11 => other(which, (order, line), version, quantity, sku),
             1 | 2 => {
                 let id = format!("{line} {quantity} {removal:?}");

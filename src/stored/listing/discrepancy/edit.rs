@@ -77,6 +77,8 @@ pub struct Edit {
     pub found_at: Millis,
     /// The merged marks of the differences.
     pub marks: EditMarks,
+    /// True if the edit is a write that the shop reported, and not the result of readings.
+    pub is_exact: bool,
 }
 
 impl Edit {
@@ -91,7 +93,7 @@ impl Edit {
             uncertainty: old.uncertainty.or(new.uncertainty),
             ..new
         };
-        Self { units: self.units + later.units, found_at: later.since, marks }
+        Self { units: self.units + later.units, found_at: later.since, marks, is_exact: false }
     }
 
     /// The units by which somebody changed the quantity.

@@ -2,12 +2,13 @@
 //!
 //! They distinguish an edit (a quantity that a person typed in the shop) from an echo (a pushed
 //! quantity that another program writes back) and from a repeated edit. A channel that overwrites
-//! edits records no traces.
+//! edits records only reported writes.
 
 use alloc::vec::Vec;
 use core::mem::discriminant;
 
 use serde::{Deserialize, Serialize};
+use types::fact::WriteOrigin;
 
 use crate::Millis;
 use crate::limits::{ECHO_WITHIN_MS, SAME_DELIVERY_WITHIN_MS, TRACES_MAX, TYPED_KEEP_MS};
@@ -33,6 +34,9 @@ pub enum Trace {
     Crossed,
     /// The shop put the units of an order back on sale.
     Restocked,
+    /// The shop reported a write that is left to a reading.
+    #[serde(rename = "since 5: Written")]
+    Written { origin: WriteOrigin, is_raise: bool },
 }
 
 /// An edit that the ledger has recorded.
@@ -44,6 +48,9 @@ pub struct AcceptedEdit {
     pub units: i64,
     /// When a reading found the edit.
     pub found_at: Millis,
+    /// True if the shop reported the write itself, so that no order can replace it.
+    #[serde(with = "formats::since_5")]
+    pub is_exact: bool,
 }
 
 /// The events of a listing, oldest first, each with its time.
@@ -57,6 +64,7 @@ impl Trace {
             | Self::Reported
             | Self::LateSales
             | Self::Crossed
+            | Self::Written { .. }
             | Self::Restocked => ECHO_WITHIN_MS,
             Self::Received(_) | Self::Accepted(_) => SAME_DELIVERY_WITHIN_MS,
             Self::Typed { .. } => TYPED_KEEP_MS,
@@ -92,6 +100,16 @@ impl ListingTraces {
     #[must_use]
     pub fn time_of(&self, trace: Trace, now: Millis) -> Option<Millis> {
         self.recent(now).find(|(candidate, _)| *candidate == trace).map(|(_, at)| at)
+    }
+
+    /// The author of the last reported write with the sign of `units`.
+    #[must_use]
+    pub fn author_of(&self, units: i64, now: Millis) -> Option<WriteOrigin> {
+        let authors = self.recent(now).filter_map(|(trace, _)| match trace {
+            Trace::Written { origin, is_raise } if is_raise == (units > 0) => Some(origin),
+            _ => None,
+        });
+        authors.last()
     }
 
     /// Drops expired events, and returns the recorded edits that remain.

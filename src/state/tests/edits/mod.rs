@@ -1,5 +1,7 @@
 //! Promise: an edit in a shop's admin counts once, with its true size. Nothing else that changes a shop creates stock.
 
+mod writes;
+
 use memory_shop::{MemoryShop, OrderChange};
 use proptest::prelude::*;
 use state::Reply;

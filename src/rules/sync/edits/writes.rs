@@ -1,0 +1,129 @@
+//! Stock writes that a shop reports with their old quantity, new quantity and author.
+//!
+//! An accepted write behaves like one of the shop's orders. The ledger follows at once. Its units
+//! first explain the listing's differences, and the rest stays open until a reading. Any other
+//! write only requests a reading, and names the author of the resulting drift.
+
+use super::EditMode;
+use crate::Millis;
+use crate::command::{ListingSpec, StockWrite, WriteOrigin};
+use crate::limits::{ECHO_WITHIN_MS, QUANTITY_MAX, SETTING_KEEP_MS};
+use crate::listing::{Edit, EditUncertainty, Listing, ListingId, Trace};
+use crate::machine::{Engine, Work};
+
+/// The edit from `old` to `new`. A negative quantity reads as 0, so its units count as masked.
+fn edit_between(old: i64, new: i64, found_at: Millis) -> Edit {
+    let [old, new] = [old, new].map(|quantity| quantity.clamp(-QUANTITY_MAX, QUANTITY_MAX));
+    let units = new.max(0) - old.max(0);
+    let mut edit = Edit { units, found_at, is_exact: true, ..Edit::default() };
+    (edit.marks.typed, edit.marks.masked) = (Some(new.max(0)), new - old - units);
+    edit
+}
+
+/// Returns true if a write that was left to a reading is not evaluated yet. The next one may correct it.
+fn has_waiting_write(listing: &Listing, now: Millis) -> bool {
+    listing.discrepancy.traces().recent(now).any(|(trace, at)| {
+        let mut edits = listing.discrepancy.unexplained().edits();
+        matches!(trace, Trace::Written { .. })
+            && (listing.known_at() <= at || edits.any(|found| found.since <= at + SETTING_KEEP_MS))
+    })
+}
+
+impl Engine {
+    /// Applies a reported write, once.
+    pub(crate) fn record_write(&mut self, work: &mut Work, channel: &str, write: &StockWrite) {
+        let (now, origin) = (work.stamp.now, write.origin);
+        let edit = edit_between(write.old, write.new, write.at.min(now));
+        let key = alloc::format!("write:{}", write.id);
+        if matches!(origin, WriteOrigin::Order | WriteOrigin::Stockraft)
+            || edit.size() == 0
+            || self.is_move_recorded(channel, &key).is_some()
+        {
+            return;
+        }
+        self.record_reported_move(work, channel, &key, true);
+        let item = ListingSpec { id: write.listing.clone(), ..ListingSpec::default() };
+        let listings = self.data.linked_listings(channel, &item);
+        let corrects_barcode = edit_between(write.new, write.old, now).is_implausible();
+        for (name, listing) in &listings {
+            let id = ListingId::parse(channel, name);
+            let is_accepted = listings.len() == 1
+                && !corrects_barcode
+                && self.follows_writes(&id, listing, edit.found_at)
+                && self.is_believed(&id, listing, edit, origin);
+            if is_accepted {
+                self.accept_write(work, &id, edit);
+            } else {
+                self.trace(&id, Trace::Reported);
+                self.change_listing(&id, |listing| {
+                    let written = Trace::Written { origin, is_raise: edit.size() > 0 };
+                    listing.discrepancy.traces_mut().add(written, now);
+                    listing.range.require_reading();
+                });
+            }
+            work.touch(&id.sku, None);
+        }
+    }
+
+    /// Returns true if a listing accepts edits, and no count includes a write of this time.
+    fn follows_writes(&self, id: &ListingId, listing: &Listing, at: Millis) -> bool {
+        let data = &self.data;
+        let Some(channel) = data.channels.get(id.channel()) else { return false };
+        let counts = data.counts(&id.sku, channel.location_of(listing));
+        channel.definition.edit_mode() == EditMode::Accept
+            && channel.definition.receives_pushes()
+            && channel.leaving.is_none()
+            && channel.since <= at
+            && !listing.removing
+            && listing.range.shown().is_some()
+            && !listing.discrepancy.is_uncounted()
+            && counts.iter().all(|retained| retained.count.at < at)
+    }
+
+    /// Returns true if a write needs neither a wait for orders nor a person's decision.
+    fn is_believed(
+        &self,
+        id: &ListingId,
+        listing: &Listing,
+        edit: Edit,
+        origin: WriteOrigin,
+    ) -> bool {
+        if has_waiting_write(listing, self.data.now) || self.is_twin(id, listing, edit) {
+            return false;
+        }
+        match (origin, self.uncertainty_of(id, listing, edit)) {
+            (
+                WriteOrigin::Person,
+                None | Some(EditUncertainty::Repeated | EditUncertainty::LatePush),
+            ) => self.data.withheld(&id.key, &id.sku) == 0,
+            // Only the other listings show whether an import empties the shop.
+            (WriteOrigin::Import, None) => edit.marks.typed != Some(0),
+            // An app may deduct for an order, or copy a push.
+            _ => false,
+        }
+    }
+
+    /// Returns true if another listing got the same number, and no push had updated this one before its write.
+    fn is_twin(&self, id: &ListingId, listing: &Listing, edit: Edit) -> bool {
+        let now = self.data.now;
+        let pushed = listing.push.confirmed().map_or(0, |(_, at)| at);
+        let updated = pushed.min(edit.found_at).max(now.saturating_sub(ECHO_WITHIN_MS));
+        self.siblings(id)
+            .iter()
+            .filter_map(|(_, sibling)| sibling.discrepancy.traces().time_of(edit.trace()?, now))
+            .any(|at| updated <= at)
+    }
+
+    fn accept_write(&mut self, work: &mut Work, id: &ListingId, edit: Edit) {
+        let now = work.stamp.now;
+        // With a time above 0, the oldest differences come first. Later orders can explain only the newer ones.
+        let rest = self.change_listing(id, |listing| listing.moved(edit.units, 1, now));
+        self.record_explained(id, edit.units, rest.unwrap_or(0), Some(edit.found_at));
+        // A reading may have recorded this write already.
+        self.settle_edits(work);
+        self.merge_twins(id, edit);
+        if !self.accept_edit(work, id, edit) {
+            self.add_edit_to_drift(work, id, edit, false);
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! Promise: a person's reported write counts at once, exactly and only once.
+
+use proptest::prelude::RngExt as _;
+use proptest::test_runner::{RngAlgorithm, TestRng};
+use state::command::WriteOrigin::{self, App, Import, Order, Person, Stockraft};
+use state::command::{Fact, StockWrite};
+use state::limits::{DAY_MS, SECOND_MS};
+use state::listing::EditUncertainty;
+use state::sync::edits::EditMode::{Accept, Ask, Overwrite};
+
+use super::{SHOPS, Shops};
+
+impl Shops {
+    /// Changes a quantity, and logs the write for the next poll. Returns its report.
+    fn log_write(&mut self, shop: usize, new: i64, origin: WriteOrigin) -> Fact {
+        self.node.now += 1;
+        let (old, at) = (self.shown()[shop], self.node.now);
+        let listing = format!("{}/{}", SHOPS[shop], self.sku);
+        let write = Fact::Written(StockWrite { id: at.to_string(), listing, old, new, origin, at });
+        self.overwrite(shop, new);
+        self.orders[shop].push(write.clone());
+        write
+    }
+
+    pub(super) fn write(&mut self, shop: usize, new: i64, origin: WriteOrigin) {
+        let write = self.log_write(shop, new, origin);
+        self.deliver(shop, vec![write]);
+    }
+}
+
+#[test]
+fn a_write_counts_before_any_poll_and_can_be_undone() {
+    for (typed, origin) in [(0, Person), (9, Person), (34, Person), (34, Import)] {
+        let mut shops = Shops::new(Accept);
+        shops.write(0, typed, origin);
+        shops.sync();
+        shops.assert(typed, &[]);
+        shops.rest();
+        shops.assert(typed, &[]);
+        shops.undo();
+        shops.assert(10, &[]);
+    }
+}
+
+#[test]
+fn a_write_for_an_order_is_no_edit() {
+    for origin in [Order, Stockraft, App] {
+        let mut shops = Shops::new(Accept);
+        shops.sell(0, 2);
+        shops.overwrite(0, 10);
+        shops.write(0, 8, origin);
+        shops.rest();
+        shops.assert(8, &[]);
+    }
+}
+
+#[test]
+fn a_late_report_replaces_the_edit_that_a_reading_found() {
+    for typed in [4, 30] {
+        let mut shops = Shops::new(Accept);
+        let write = shops.log_write(0, typed, Person);
+        shops.orders[0].clear();
+        shops.edit(0, typed);
+        shops.deliver(0, vec![write]);
+        shops.rest();
+        shops.assert(typed, &[]);
+    }
+}
+
+#[test]
+fn a_delivery_among_the_sales_of_an_outage_needs_no_person() {
+    let mut shops = Shops::new(Accept);
+    shops.sell(0, 8);
+    shops.log_write(0, 7, Person);
+    shops.node.now += DAY_MS;
+    shops.rest();
+    shops.assert(7, &[]);
+}
+
+#[test]
+fn a_twin_or_a_corrected_barcode_counts_once() {
+    for (first, shop, second) in [(4, 1, 4), (30, 1, 30), (40_123_455, 0, 12)] {
+        let mut shops = Shops::new(Accept);
+        shops.write(0, first, Person);
+        shops.write(shop, second, Person);
+        shops.rest();
+        shops.assert(second, &[]);
+    }
+}
+
+#[test]
+fn an_import_that_empties_a_shop_closes_no_other() {
+    let mut shops = Shops::with(Accept, 12, 10);
+    shops.each(|shops| shops.write(0, 0, Import));
+    shops.rest();
+    shops.assert(10, &[(-10, Some(EditUncertainty::Many)); 12]);
+}
+
+#[test]
+fn a_drift_names_the_reported_author() {
+    for (mode, origin) in [(Ask, Person), (Overwrite, App)] {
+        let mut shops = Shops::new(mode);
+        shops.write(0, 30, origin);
+        shops.rest();
+        shops.assert(10, &[(20, None)]);
+        let (_, drift) = shops.node.state.data().drifts.of_shop("a").next().unwrap();
+        assert_eq!(drift.edits.origin, Some(origin));
+    }
+}
+
+// Edits are as small as sales, so that each can hide the other. Reports overtake each other, and repeat.
+#[test]
+fn writes_are_exact_in_any_interleaving() {
+    for seed in 0..100 {
+        let mut dice = TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]);
+        let (mut shops, mut shelf) = (Shops::with(Accept, 1, 500), 500);
+        for _ in 0..40 {
+            shops.node.now += dice.random_range(0..SECOND_MS);
+            let shop: usize = dice.random_range(0..2);
+            match dice.random_range(0..8) {
+                0 => {
+                    shops.sell(shop, 2);
+                    shelf -= 2;
+                }
+                1 => {
+                    let units: i64 = dice.random_range(-4..=6);
+                    let typed = shops.shown()[0] + units;
+                    shops.log_write(0, typed, Person);
+                    shelf += units;
+                }
+                2 | 3 if !shops.orders[shop].is_empty() => {
+                    let n = dice.random_range(0..shops.orders[shop].len());
+                    let report = shops.orders[shop][n].clone();
+                    shops.deliver(shop, vec![report]);
+                }
+                4 => shops.poll(shop),
+                5 => {
+                    let shown = shops.shown()[shop];
+                    shops.set(shop, shown);
+                }
+                _ => {
+                    shops.step(shop, "P-0");
+                }
+            }
+        }
+        println!("seed {seed}");
+        shops.rest();
+        shops.assert(shelf, &[]);
+        assert!(!shops.needs_count());
+    }
+}
