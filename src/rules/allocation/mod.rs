@@ -403,10 +403,11 @@ impl Data {
         } else {
             let unsold = self
                 .saleable_less(sku, channel, sources, |part, at| self.gone_at(part, at, exposures));
-            // Two corrections apply to this listing only. `carried` is a manual raise that the shop keeps until it is
-            // evaluated. `overwritten` units were taken off sale by another program. `gone_at` omits them, so that they
+            // Two corrections apply to this listing only. A manual raise is `carried` until it is evaluated, and `kept` until
+            // a decision. `overwritten` units were taken off sale by another program. `gone_at` omits them, so that they
             // lower no other listing.
-            let own = listing.carried() - listing.discrepancy.unexplained().overwritten();
+            let own = listing.carried() + self.kept(key, sku)
+                - listing.discrepancy.unexplained().overwritten();
             (self.saleable(sku, channel, sources).max(0), unsold.saturating_add(own))
         };
         let removing = listing.removing

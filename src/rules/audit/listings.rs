@@ -79,7 +79,9 @@ impl Data {
         let free =
             self.saleable_less(sku, channel, sources, |part, at| self.held_at(part, at, exposures));
         let is_split = self.is_split(sku);
-        let share = if is_split { listing.allocated.min(free) } else { free }.max(0);
+        let (key, _) = ListingKey::parse(channel, name);
+        let with_kept = free.saturating_add(self.kept(&key, sku));
+        let share = if is_split { listing.allocated.min(free) } else { with_kept }.max(0);
         let by_policy = self
             .policy_of(sku)
             .map_or(share, |policy| policy.shown_of(channel, share, listing.velocity.buffer).1);
@@ -93,7 +95,6 @@ impl Data {
                 || !self.kits.related(sku).iter().all(|related| self.is_split(related)));
         let mut min = if overlaps { max / OVERLAPPING_PARTS } else { max };
         if self.has_purchases(sku) {
-            let (key, _) = ListingKey::parse(channel, name);
             let desired = self.allocation_of((&key, sku), &listing, exposures)?.desired;
             min = min.min(desired - listing.range.set_aside()).max(0);
         }

@@ -399,6 +399,7 @@ impl Engine {
             if shows_on_hand && !is_paced {
                 continue;
             }
+            self.trace_sale(id, movement);
             let is_uncertain = units < 0 && self.is_uncertain(movement, id, &moved);
             // One change for both, because each unpacks the listing and packs it again.
             let rest = self.change_listing(id, |listing| {

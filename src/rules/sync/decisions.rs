@@ -56,9 +56,7 @@ impl Engine {
         } else if accept && let Err(reason) = self.follow(work, id, drift) {
             return Reply::Rejected(reason);
         }
-        let withheld = self.data.withheld(&id.key, &id.sku);
-        self.data.drifts_mut().forget(id);
-        self.record_withheld(work, id, withheld);
+        self.end_drift(work, id);
         Reply::Done
     }
 
@@ -142,8 +140,8 @@ impl Engine {
         if self.before_0_4() {
             return self.all_waiting_units(id, listing);
         }
-        // The shop was not set back for withheld units, so a new difference is no repetition.
-        if self.data.withheld(&id.key, &id.sku) != 0 {
+        // The shop was not set back, so a new difference is no repetition.
+        if self.data.has_standing_edit(id) {
             return 0;
         }
         // A difference from before a lowering was set back is no repetition either. It is another

@@ -155,15 +155,18 @@ impl Engine {
         work.notices.push((id.sku.to_string(), event));
     }
 
-    /// Adds an edit to the drift of its listing. With `withholds`, the units of a lowering stay off sale.
+    /// Adds an edit to the drift of its listing. If the edit `stands`, it is not set back.
     pub(super) fn add_edit_to_drift(
         &mut self,
         work: &mut Work,
         id: &ListingId,
         edit: Edit,
-        withholds: bool,
+        stands: bool,
     ) {
         let (size, was_withheld) = (edit.size(), self.data.withheld(&id.key, &id.sku));
+        let was_kept = self.data.kept(&id.key, &id.sku);
+        let kept_max = if stands && edit.marks.is_carried { LEVEL_MAX } else { was_kept };
+        let kept_max = if self.before_0_5() { 0 } else { kept_max };
         let discrepancy = self.data.listing_at(id).map(|listing| listing.discrepancy);
         let is_set_back = discrepancy.as_ref().is_some_and(|found| !found.is_uncounted());
         let existing = self.data.drifts_mut().by_listing.get_mut(id);
@@ -172,9 +175,12 @@ impl Engine {
             .map_or(0, |drift| if is_set_back { drift.retained_beside(edit) } else { drift.units });
         let repeated = existing.as_deref().map_or(0, |drift| drift.units - retained);
         let units = (retained + size).clamp(-LEVEL_MAX, LEVEL_MAX);
-        let withheld = if withholds || was_withheld > 0 { was_withheld - size } else { 0 };
+        // The units by which the shop goes on differing from the ledger.
+        let adds = stands || was_withheld > 0 || was_kept > 0 && size < 0;
+        let standing = was_kept - was_withheld + if adds { size } else { 0 };
         let edits = DriftEdits {
-            withheld: withheld.min(-units).max(0),
+            withheld: (-standing).min(-units).max(0),
+            kept: standing.min(units).clamp(0, kept_max),
             last_units: size,
             found_at: Some(edit.found_at),
             typed: edit.marks.typed,
@@ -203,8 +209,8 @@ impl Engine {
         self.record_withheld(work, id, was_withheld);
     }
 
-    /// Ends the drifts that withhold units of a level, if a person counted the level after the
-    /// edit. The count already excludes those units.
+    /// Ends the drifts that withhold or keep units of a level, if a person counted the level after the
+    /// edit. The count already allows for those units.
     pub(crate) fn end_withholding(
         &mut self,
         work: &mut Work,
@@ -216,7 +222,6 @@ impl Engine {
             return;
         }
         for id in self.listed_at(sku, location) {
-            let withheld = self.data.withheld(&id.key, sku);
             let is_older = self
                 .data
                 .drifts
@@ -227,11 +232,20 @@ impl Engine {
                 .data
                 .listing_at(&id)
                 .is_some_and(|listing| self.data.sources_at(&id, &listing).len() == 1);
-            if withheld > 0 && is_older && is_complete {
-                self.data.drifts_mut().forget(&id);
-                self.record_withheld(work, &id, withheld);
+            if self.data.has_standing_edit(&id) && is_older && is_complete {
+                self.end_drift(work, &id);
             }
         }
+    }
+
+    /// Removes a drift, and reallocates the units that it withheld or kept.
+    pub(super) fn end_drift(&mut self, work: &mut Work, id: &ListingId) {
+        let withheld = self.data.withheld(&id.key, &id.sku);
+        if self.data.kept(&id.key, &id.sku) > 0 {
+            work.touch(&id.sku, None);
+        }
+        self.data.drifts_mut().forget(id);
+        self.record_withheld(work, id, withheld);
     }
 
     /// Reallocates after the withheld units changed from `before`. In `split` they come off the

@@ -15,6 +15,7 @@ use state::command::reply::PushStep;
 use state::command::{Command, Fact, Settled, StockWrite, WriteOrigin};
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, MINUTE_MS, SECOND_MS};
+use state::listing::EditUncertainty;
 use state::order::OrderTraits;
 use state::sync::drift::ShopDecision;
 use state::sync::edits::EditMode;
@@ -233,7 +234,12 @@ fn play(
         }
         run.rest();
         let drifts = &run.node.state.data().drifts;
-        let question = (!drifts.by_listing().entries().is_empty()).then_some(Miss::Question);
+        // Without its author, a decrease that equals a simultaneous sale must be asked about.
+        let is_required = |reason: Option<EditUncertainty>| {
+            edits == Some(Report::Quantity) && reason == Some(EditUncertainty::DeductedTwice)
+        };
+        let is_asked = drifts.of_shop("a").any(|(_, drift)| !is_required(drift.edits.uncertainty));
+        let question = is_asked.then_some(Miss::Question);
         let decision = ShopDecision { channel: "a".into(), through: drifts.last(), accept: true };
         run.node.apply(Command::DecideAll(decision));
         run.rest();

@@ -2,7 +2,7 @@
 //!
 //! A drift waits for a person's decision. It adds up the *edits* (manual changes in the shop) of
 //! one listing. Meanwhile, either a push *sets back* the shop to the ledger's quantity, or the
-//! missing units are *withheld* from all channels.
+//! missing units are *withheld* from all channels, or the shop *keeps* its surplus.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -45,6 +45,9 @@ pub struct DriftEdits {
     /// The author of the last edit, if the shop reported it.
     #[serde(with = "formats::since_5")]
     pub origin: Option<WriteOrigin>,
+    /// Surplus units that stay on sale in this listing only. `0 <= kept <= max(0, units)`.
+    #[serde(with = "formats::since_5")]
+    pub kept: i64,
 }
 
 /// A decision on all drifts of a shop.
@@ -71,7 +74,9 @@ impl Drift {
 
     /// Returns true if the shop showed the ledger's quantity again before a later edit.
     const fn was_set_back(&self, edit: Edit) -> bool {
-        self.edits.withheld == 0 && (self.units > 0 || self.since <= edit.found_at)
+        self.edits.withheld == 0
+            && self.edits.kept == 0
+            && (self.units > 0 || self.since <= edit.found_at)
     }
 
     /// Returns true if somebody made the last edit again, because it was set back.
@@ -91,7 +96,7 @@ impl Drift {
     pub fn retained_beside(&self, edit: Edit) -> i64 {
         let is_from_0_3 = self.edits.found_at.is_none() && (self.units < 0) == (edit.units < 0);
         if is_from_0_3 || self.is_corrected_by(edit) {
-            -self.edits.withheld
+            self.edits.kept - self.edits.withheld
         } else if self.is_repeated_by(edit) {
             self.units - self.edits.last_units
         } else {
@@ -110,7 +115,7 @@ pub struct Drifts {
     /// True if no limit drops a drift that withholds units. False under the rules before release 0.5.
     #[serde(with = "formats::since_5")]
     keeps_withheld: bool,
-    /// The SKUs of dropped drifts that withheld units. Empty between two commands.
+    /// The SKUs of dropped drifts that withheld or kept units. Empty between two commands.
     #[serde(skip)]
     pub freed: Vec<Id>,
 }
@@ -155,9 +160,11 @@ impl Drifts {
         dropped: impl IntoIterator<Item = (ListingId, Drift)>,
         until: Millis,
     ) {
-        let withholding = dropped.into_iter().filter(|(_, drift)| drift.edits.withheld > 0);
-        for (id, drift) in withholding {
-            if self.keeps_withheld {
+        let standing = dropped
+            .into_iter()
+            .filter(|(_, drift)| drift.edits.withheld > 0 || drift.edits.kept > 0);
+        for (id, drift) in standing {
+            if self.keeps_withheld && drift.edits.withheld > 0 {
                 self.by_listing.insert(id, drift, until, usize::MAX);
             } else {
                 self.freed.push(id.sku);
@@ -216,6 +223,7 @@ impl Drifts {
         }
         drift.units -= explained;
         drift.edits.withheld = (drift.edits.withheld + explained.min(0)).max(0);
+        drift.edits.kept = (drift.edits.kept - explained.max(0)).max(0);
         self.store(id, drift);
         units - explained
     }

@@ -100,7 +100,7 @@ impl Engine {
             let all = data.others(part, at, None);
             all.iter().map(|other| self.taken_by(other)).sum()
         });
-        let unsold = unsold.saturating_add(listing.carried());
+        let unsold = unsold.saturating_add(listing.carried() + data.kept(&id.key, sku));
         let limit = data.scarcest(sku, |part| {
             data.stock.get(part).map_or(0, |stock| stock.margins.get().backorder).into()
         });

@@ -12,9 +12,11 @@
 //! | module | job |
 //! | --- | --- |
 //! | `uncertainty` | finds the reasons to ask a person |
+//! | `level` | derives the stock level from a typed quantity |
 //! | `recording` | records edits as changes, and takes them back for late orders and receipts |
 //! | `writes` | records the edits that a shop reports with their author, without a reading |
 
+mod level;
 pub(crate) mod recording;
 mod uncertainty;
 mod writes;
@@ -27,6 +29,7 @@ use crate::listing::{Difference, Edit, EditUncertainty, Listing, ListingId, List
 use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 use crate::order::OrderLine;
+use crate::sync::drift::DriftEdits;
 
 pub use types::channel::EditMode;
 pub use uncertainty::RecentEdits;
@@ -61,13 +64,26 @@ impl Data {
     /// The units that stay off sale everywhere until a person decides on the drift of a listing.
     #[must_use]
     pub fn withheld(&self, key: &ListingKey, sku: &str) -> i64 {
+        self.undecided(key, sku).map_or(0, |edits| edits.withheld)
+    }
+
+    /// The typed units that only this listing offers until a person decides on its drift.
+    #[must_use]
+    pub fn kept(&self, key: &ListingKey, sku: &str) -> i64 {
+        self.undecided(key, sku).map_or(0, |edits| edits.kept)
+    }
+
+    /// Returns true if an edit waits for a decision, and was not set back.
+    pub(super) fn has_standing_edit(&self, id: &ListingId) -> bool {
+        self.undecided(&id.key, &id.sku).is_some_and(|edits| edits.withheld > 0 || edits.kept > 0)
+    }
+
+    fn undecided(&self, key: &ListingKey, sku: &str) -> Option<DriftEdits> {
         let drifts = &self.drifts.by_listing;
         if drifts.entries().is_empty() || self.edit_mode(key.channel()) == EditMode::Overwrite {
-            return 0;
+            return None;
         }
-        drifts
-            .get(&ListingId { key: key.clone(), sku: sku.into() })
-            .map_or(0, |drift| drift.edits.withheld)
+        drifts.get(&ListingId { key: key.clone(), sku: sku.into() }).map(|drift| drift.edits)
     }
 }
 
@@ -191,12 +207,15 @@ impl Engine {
         let doubt = self
             .uncertainty_of(id, &listing, edit)
             .or(is_echo.then_some(EditUncertainty::Repeated));
-        let is_carried = mode == EditMode::Accept && edit.units > 0 && doubt.is_none();
+        let may_stay = doubt.is_none() || !is_echo && self.may_stand(id, &listing, edit);
+        let is_carried = mode == EditMode::Accept && edit.units > 0 && may_stay;
+        let unshown = self.unshown_units(id, edit);
         self.change_listing(id, |listing| {
             let edits = listing.discrepancy.unexplained_mut().edits_mut();
             for Difference { marks, .. } in edits.filter(|difference| is_new(difference)) {
                 (marks.has_twin, marks.uncertainty, marks.is_carried) =
                     (has_twin, doubt, is_carried);
+                marks.unshown = unshown;
             }
         });
         // A restored shop reports nothing. Only its other listings show that this raise is one of many.
@@ -257,6 +276,8 @@ impl Engine {
         // An order has explained the twin, so this number is a copy of that sale.
         let is_copy = edit.marks.has_twin && !has_twin;
         edit = edit.doubted(is_copy.then_some(EditUncertainty::Repeated));
+        let is_doubled = uncertainty::repeats_sale(listing, edit, now);
+        edit = edit.doubted(is_doubled.then_some(EditUncertainty::DeductedTwice));
         let evaluated =
             |listing: &mut Listing| listing.record_evaluated(edit.marks.masked, edit.found_at, now);
         if self.change_listing(id, evaluated) == Some(true) || edit.marks.is_inexact {
@@ -268,12 +289,18 @@ impl Engine {
         }
         let is_large =
             edit.size() <= -DRIFT_MIN || edit.marks.typed.is_some_and(|typed| typed <= 0);
+        let is_typed = if edit.size() > 0 {
+            edit.marks.is_carried
+        } else {
+            edit.marks.uncertainty != Some(EditUncertainty::Repeated)
+        };
+        let stands = is_large || is_typed && self.may_stand(id, listing, edit);
         // A program that empties one shop must not close the others.
         let channel = self.data.channels.get(channel);
         let is_emptied = channel.is_some_and(|channel| {
             channel.second_writer.fell_within(channel.order_timeout_ms(), now)
         });
-        self.add_edit_to_drift(work, id, edit, is_large && !is_emptied);
+        self.add_edit_to_drift(work, id, edit, stands && !is_emptied);
     }
 
     /// Lets an edit stand for its twins, including those found later. Returns true if one was waiting.

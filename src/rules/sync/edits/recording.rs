@@ -36,6 +36,7 @@ impl Engine {
         let Some(location) = self.edited_location(id) else { return false };
         let (channel, first) = (id.channel(), work.effects.movements.len());
         let (change, units, found_at) = (work.stamp.index, edit.size(), edit.found_at);
+        let moved = units + edit.marks.unshown;
         let (cause, reason) =
             (alloc::format!("edit:{change}"), alloc::format!("edited in {channel}"));
         let movement = NewMovement {
@@ -44,7 +45,7 @@ impl Engine {
             reference: Some(alloc::format!("change {change}")),
             reason: Some(&reason),
             occurred: Some(found_at),
-            ..NewMovement::new(work, MovementKind::Adjustment, &id.sku, units, &location, &cause)
+            ..NewMovement::new(work, MovementKind::Adjustment, &id.sku, moved, &location, &cause)
         };
         if self.record_movement(work, &movement).is_err() {
             return false;

@@ -6,12 +6,40 @@ use alloc::vec::Vec;
 use super::EditMode;
 use crate::Millis;
 use crate::channel::Channel;
-use crate::limits::{EQUAL_RAISES_MAX, FALLS_TOGETHER_MIN, MINUTE_MS, UNREPORTED_TOGETHER_MIN};
+use crate::ledger::MovementKind;
+use crate::limits::{
+    EQUAL_RAISES_MAX, FALLS_TOGETHER_MIN, MINUTE_MS, SECOND_MS, UNREPORTED_TOGETHER_MIN,
+};
 use crate::listing::{Edit, EditUncertainty, Listing, ListingId, Trace, UNKNOWN_UNITS_MAX};
 use crate::machine::Engine;
 use crate::machine::data::Data;
+use crate::stock::booking::NewMovement;
 
 pub use stored::sync::edits::RecentEdits;
+
+/// A second deduction of an order is found within this time of the order.
+const DEDUCTED_TWICE_WITHIN_MS: Millis = 5 * SECOND_MS;
+
+/// Returns true if a decrease has the size of a sale, and was found at about its time.
+pub(super) fn repeats_sale(listing: &Listing, edit: Edit, now: Millis) -> bool {
+    listing.discrepancy.traces().recent(now).any(|(trace, arrived)| {
+        let Trace::Sold { units, at } = trace else { return false };
+        units == -edit.size()
+            && at <= edit.found_at + DEDUCTED_TWICE_WITHIN_MS
+            && edit.found_at <= arrived + DEDUCTED_TWICE_WITHIN_MS
+    })
+}
+
+/// The reason to think that the channel itself changed a listing by `units`.
+fn channel_cause(channel: &Channel, listing: &Listing, units: i64) -> Option<EditUncertainty> {
+    let capabilities = channel.definition.capabilities();
+    if units > 0 && capabilities.resells_shipped {
+        return Some(EditUncertainty::Orders);
+    }
+    let lost = listing.range.lost_push_units()?;
+    (capabilities.adds_differences && units.abs() <= lost + UNKNOWN_UNITS_MAX)
+        .then_some(EditUncertainty::LatePush)
+}
 
 /// Returns true if an edit may be an echo, which another program wrote back: it has the quantity of
 /// a recent push, or raises the listing to the quantity before that push.
@@ -29,24 +57,6 @@ fn count_around(times: &[Millis], at: Millis) -> usize {
 }
 
 impl Data {
-    /// Returns true if a listing would follow a change of its stock by `units`, unit for unit.
-    fn shows_whole(
-        &self,
-        ListingId { key, sku }: &ListingId,
-        channel: &Channel,
-        listing: &Listing,
-        units: i64,
-    ) -> bool {
-        let before = self.saleable(sku, key.channel(), channel.sources_of(listing)).max(0);
-        let after = before.saturating_add(units).max(0);
-        let follows = self.policy_of(sku).is_none_or(|policy| {
-            let shown = |units| policy.shown_of(key.channel(), units, listing.velocity.buffer).1;
-            shown(after) - shown(before) == after - before
-        });
-        let is_closed = channel.closed.is_some() || self.is_archived(sku);
-        follows && !is_closed && !self.is_split(sku) && self.kits.components(sku).is_none()
-    }
-
     /// Returns true if a level follows a stock feed (an imported file), or an ERP that gets no
     /// pushes.
     fn is_managed(&self, sku: &str, location: &str) -> bool {
@@ -70,38 +80,65 @@ impl Engine {
         let (data, units) = (&self.data, edit.size());
         let channel = data.channels.get(id.channel())?;
         let has = |trace| listing.discrepancy.traces().time_of(trace, data.now).is_some();
-        let equal_raises = listing.discrepancy.traces().recent(data.now).filter(
-            |(trace, _)| matches!(trace, Trace::Accepted(old) if old.units == units && units > 0),
-        );
         let [location] = channel.sources_of(listing) else { return Some(EditUncertainty::Partial) };
         Some(if edit.is_implausible() {
             EditUncertainty::Implausible
-        } else if !data.shows_whole(id, channel, listing, units) {
+        } else if data.safety_stock_change(id, listing, units).is_none() {
             EditUncertainty::Partial
         } else if data.is_managed(&id.sku, location) {
             EditUncertainty::Managed
-        } else if data.withheld(&id.key, &id.sku) > 0 {
+        } else if data.has_standing_edit(id) {
             // This edit may reverse the edit that waits for a decision.
             data.drifts.by_listing.get(id)?.edits.uncertainty.unwrap_or(EditUncertainty::Partial)
         } else if has(Trace::Received(units)) {
             EditUncertainty::Received
-        } else if edit.trace().is_some_and(has) || equal_raises.count() >= EQUAL_RAISES_MAX {
+        } else if self.is_loop(id, listing, edit) {
             EditUncertainty::Repeated
-        } else if units > 0 && channel.definition.capabilities().resells_shipped {
-            EditUncertainty::Orders
-        } else if channel.definition.capabilities().adds_differences
-            && listing
-                .range
-                .lost_push_units()
-                .is_some_and(|lost| units.abs() <= lost + UNKNOWN_UNITS_MAX)
-        {
-            EditUncertainty::LatePush
         } else {
-            return None;
+            return channel_cause(channel, listing, units);
         })
     }
 
-    /// Marks the `ended` edits as uncertain if many listings of the channel changed at once.
+    /// Returns true if an edit recurs too often for a person who refills a shelf.
+    fn is_loop(&self, id: &ListingId, listing: &Listing, edit: Edit) -> bool {
+        let (traces, now) = (listing.discrepancy.traces(), self.data.now);
+        let is_retyped = edit.trace().is_some_and(|typed| traces.time_of(typed, now).is_some());
+        if is_retyped && (self.before_0_5() || self.data.drifts.by_listing.get(id).is_some()) {
+            return true;
+        }
+        let is_alike = |units: i64| units > 0 && (is_retyped || units == edit.size());
+        let raises = traces
+            .recent(now)
+            .filter(|(trace, _)| matches!(trace, Trace::Accepted(old) if is_alike(old.units)));
+        edit.size() > 0 && raises.count() >= EQUAL_RAISES_MAX
+    }
+
+    /// Returns true if the shop may keep a typed number while a person is asked about it.
+    pub(super) fn may_stand(&self, id: &ListingId, listing: &Listing, edit: Edit) -> bool {
+        if self.before_0_5() {
+            return false;
+        }
+        let Some(channel) = self.data.channels.get(id.channel()) else { return false };
+        channel.definition.edit_mode() == EditMode::Accept
+            && !edit.is_implausible()
+            && channel_cause(channel, listing, edit.size()).is_none()
+            && (edit.size() < 0 || !self.data.takes_split_stock(&id.sku))
+    }
+
+    /// Remembers a sale in a shop whose plugins can deduct it a second time.
+    pub(crate) fn trace_sale(&mut self, id: &ListingId, movement: &NewMovement<'_>) {
+        if self.before_0_5() || movement.kind != MovementKind::Sale {
+            return;
+        }
+        let channel = self.data.channels.get(id.channel());
+        if channel.is_some_and(|channel| channel.definition.capabilities().adds_differences)
+            && let Some(at) = movement.occurred
+        {
+            self.trace(id, Trace::Sold { units: movement.quantity, at });
+        }
+    }
+
+    /// Marks the `ended` edits as uncertain if many listings of the channel were emptied at once, or changed unreported.
     /// Differences of `waiting` listings count too if they were found by `requested_by`, because
     /// most orders of that time have arrived.
     pub(crate) fn mark_many_uncertain(
@@ -135,13 +172,16 @@ impl Engine {
         // Such a shop reports each edit in its admin, but not a restore of its database.
         let reports = channel_state.definition.capabilities().lists_at_once;
         let is_unreported = |id: &ListingId| {
-            reports
-                && counted(id).is_some_and(|listing| {
-                    listing.discrepancy.traces().time_of(Trace::Reported, self.data.now).is_none()
-                })
+            counted(id).is_some_and(|listing| {
+                listing.discrepancy.traces().time_of(Trace::Reported, self.data.now).is_none()
+            })
         };
+        if !self.before_0_5() {
+            let is_empty = |listing: Listing| listing.range.shown() <= Some(0);
+            found.retain(|id, _| is_unreported(id) || counted(id).is_some_and(is_empty));
+        }
         let mut all: Vec<Millis> = found.values().copied().collect();
-        found.retain(|id, _| is_unreported(id));
+        found.retain(|id, _| reports && is_unreported(id));
         let mut unreported: Vec<Millis> = found.into_values().collect();
         all.sort_unstable();
         unreported.sort_unstable();

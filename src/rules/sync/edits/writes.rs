@@ -95,7 +95,7 @@ impl Engine {
             (
                 WriteOrigin::Person,
                 None | Some(EditUncertainty::Repeated | EditUncertainty::LatePush),
-            ) => self.data.withheld(&id.key, &id.sku) == 0,
+            ) => !self.data.has_standing_edit(id),
             // Only the other listings show whether an import empties the shop.
             (WriteOrigin::Import, None) => edit.marks.typed != Some(0),
             // An app may deduct for an order, or copy a push.
@@ -114,7 +114,7 @@ impl Engine {
             .any(|at| updated <= at)
     }
 
-    fn accept_write(&mut self, work: &mut Work, id: &ListingId, edit: Edit) {
+    fn accept_write(&mut self, work: &mut Work, id: &ListingId, mut edit: Edit) {
         let now = work.stamp.now;
         // With a time above 0, the oldest differences come first. Later orders can explain only the newer ones.
         let rest = self.change_listing(id, |listing| listing.moved(edit.units, 1, now));
@@ -122,6 +122,7 @@ impl Engine {
         // A reading may have recorded this write already.
         self.settle_edits(work);
         self.merge_twins(id, edit);
+        edit.marks.unshown = self.unshown_units(id, edit);
         if !self.accept_edit(work, id, edit) {
             self.add_edit_to_drift(work, id, edit, false);
         }

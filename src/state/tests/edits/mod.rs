@@ -159,16 +159,19 @@ impl Shops {
         self.node.apply(Command::Change { step, token: None });
     }
 
-    /// The units that a shop's checkout would get.
-    fn grantable(&mut self, shop: usize) -> i64 {
-        let units = UnpaidLine { listing: None, sku: Some(self.sku.clone()), quantity: 999 };
+    fn hold(&mut self, shop: usize, quantity: i64) -> Reply {
+        let units = UnpaidLine { listing: None, sku: Some(self.sku.clone()), quantity };
         let cart = Cart { for_ms: DAY_MS, lines: vec![CartLine { units, is_backorder: false }] };
         let request = CheckoutRequest {
             at: self.node.now,
             step: CheckoutStep::Hold(self.node.index.to_string(), cart),
         };
-        let (reply, _) =
-            self.node.apply(Command::Checkout { channel: SHOPS[shop].into(), request });
+        self.node.apply(Command::Checkout { channel: SHOPS[shop].into(), request }).0
+    }
+
+    /// The units that a shop's checkout would get.
+    fn grantable(&mut self, shop: usize) -> i64 {
+        let reply = self.hold(shop, 999);
         let Reply::Checkout(CheckoutVerdict::Refused(lacking)) = reply else { panic!("{reply:?}") };
         lacking[0].available
     }
@@ -191,6 +194,18 @@ impl Shops {
     fn needs_count(&self) -> bool {
         let data = self.node.state.data();
         data.needs_count(&data.level(&self.sku, "main").unwrap())
+    }
+
+    /// Asserts that only the first shop shows `typed` until its drifts are rejected.
+    #[track_caller]
+    fn assert_kept(&mut self, typed: i64, units: i64, drifts: &[(i64, Option<EditUncertainty>)]) {
+        assert_eq!(
+            (self.available(), self.shown(), &self.drifts()[..]),
+            (units, [typed, units], drifts)
+        );
+        self.node.check().unwrap();
+        self.decide(false);
+        self.assert(units, &[]);
     }
 
     /// Asserts that the ledger and both shops have these units.
@@ -354,7 +369,7 @@ fn a_delivery_that_is_typed_and_received_counts_once() {
             shops.sync();
         }
         shops.rest();
-        shops.assert(34, &asked);
+        shops.assert_kept(if steps == "rwt" { 58 } else { 34 }, 34, &asked);
     }
     let mut shops = Shops::new(Accept);
     shops.set(0, 34);
@@ -417,22 +432,23 @@ fn a_loop_with_another_app_ends() {
         fixed.edit(0, 15);
         fixed.sell(0, 1);
         fixed.rest();
-        fixed.node.now += DAY_MS;
+        fixed.node.now += 600 * SECOND_MS;
         let shown = adding.shown()[1];
         adding.edit(0, shown + 5);
     }
-    fixed.assert(9, &[(5, Some(EditUncertainty::Repeated))]);
-    adding.assert(20, &[(5, Some(EditUncertainty::Repeated))]);
+    fixed.assert_kept(14, 10, &[(4, Some(EditUncertainty::Repeated))]);
+    adding.assert_kept(25, 20, &[(5, Some(EditUncertainty::Repeated))]);
 }
 
 #[test]
-fn an_import_is_one_decision_and_one_change() {
+fn an_unreported_import_is_one_decision_and_one_change() {
     for typed in [25, 4] {
         let mut shops = Shops::with(Accept, 12, 10);
-        shops.each(|shops| shops.set(0, typed));
+        shops.each(|shops| shops.overwrite(0, typed));
+        shops.node.apply(Command::Reconcile { channel: "a".into(), unknown_for: 0 });
         shops.rest();
         assert_eq!(shops.drifts(), [(typed - 10, Some(EditUncertainty::Many)); 12]);
-        assert_eq!(shops.shown(), [typed.min(10); 2]);
+        assert_eq!(shops.shown(), [typed, typed.min(10)]);
         assert_eq!(shops.node.state.data().channels["a"].second_writer.seen_at, None);
         shops.decide(true);
         shops.each(|shops| shops.assert(typed, &[]));
@@ -456,8 +472,8 @@ fn a_restored_shop_creates_no_stock() {
     shops.each(|shops| shops.overwrite(0, 17));
     shops.sell(1, 1);
     shops.rest();
-    shops.assert(9, &[(7, Some(EditUncertainty::Many)); 4]);
-    let mut typed = Shops::with(Accept, 4, 10);
+    shops.assert_kept(16, 9, &[(7, Some(EditUncertainty::Many)); 4]);
+    let mut typed = Shops::with(Accept, 12, 10);
     typed.each(|shops| shops.set(0, 17));
     typed.rest();
     typed.assert(17, &[]);
@@ -478,6 +494,60 @@ fn a_listing_that_shows_a_part_is_asked_about() {
         shops.node.check().unwrap();
         shops.decide(false);
         assert_eq!(shops.shown(), [5, 5]);
+    }
+}
+
+#[test]
+fn a_shelf_is_refilled_to_the_same_number_each_day() {
+    let mut shops = Shops::new(Accept);
+    for _ in 0..4 {
+        shops.edit(0, 12);
+        shops.assert(12, &[]);
+        shops.sell(0, 12);
+        shops.rest();
+        shops.node.now += DAY_MS;
+    }
+}
+
+#[test]
+fn safety_stock_stays_on_top_of_any_typed_number_but_zero() {
+    for is_written in [false, true] {
+        let mut shops = Shops::new(Accept);
+        let buffered = policy(Mode::Shared, &[("a", 1), ("b", 1)], &[("a", 2)]);
+        shops.node.apply(common::put_policies(vec![buffered]));
+        shops.rest();
+        for (typed, level) in [(0, 0), (20, 22), (5, 7)] {
+            if is_written {
+                shops.write(0, typed, state::command::WriteOrigin::Person);
+            }
+            shops.edit(0, typed);
+            assert_eq!((shops.available(), shops.shown()), (level, [typed, level]));
+        }
+    }
+}
+
+// The held units would return to sale when their buyer leaves.
+#[test]
+fn a_typed_zero_includes_the_holds_of_other_shops() {
+    let mut shops = Shops::new(Accept);
+    shops.hold(1, 2);
+    shops.rest();
+    assert_eq!(shops.shown()[0], 8);
+    shops.edit(0, 0);
+    shops.assert(0, &[]);
+}
+
+#[test]
+fn a_sale_that_is_deducted_twice_is_asked_about() {
+    for is_polled_first in [false, true] {
+        let mut shops = Shops::new(Accept);
+        shops.sell(0, 2);
+        if is_polled_first {
+            shops.poll(0);
+        }
+        shops.edit(0, 6);
+        assert_eq!(shops.drifts(), [(-2, Some(EditUncertainty::DeductedTwice))]);
+        assert_eq!((shops.available(), shops.shown()), (8, [6; 2]));
     }
 }
 
@@ -514,7 +584,7 @@ fn a_location_of_a_feed_is_asked_about() {
         rows: ChangeRows::Levels(vec![row]),
     });
     shops.edit(0, 30);
-    shops.assert(10, &[(20, Some(EditUncertainty::Managed))]);
+    shops.assert_kept(30, 10, &[(20, Some(EditUncertainty::Managed))]);
 }
 
 // The first of the two raises was missing from the listing's balance, so a count was asked for.

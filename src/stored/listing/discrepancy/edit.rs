@@ -18,7 +18,7 @@ use crate::listing::{Difference, Listing, Trace};
 pub enum EditUncertainty {
     /// The number is too large for a quantity, as a barcode is.
     Implausible,
-    /// The listing does not show the whole available quantity of one location.
+    /// The listing's quantity implies no single stock level.
     Partial,
     /// An ERP or a feed manages the location.
     Managed,
@@ -32,6 +32,9 @@ pub enum EditUncertainty {
     Orders,
     /// The channel may have added the difference of a lost push, on top of a later one.
     LatePush,
+    /// The decrease equals a sale of the same moment, which a payment plugin may have deducted twice.
+    #[serde(rename = "since 5: DeductedTwice")]
+    DeductedTwice,
 }
 
 /// The facts about a difference that matter if it turns out to be an edit.
@@ -66,6 +69,9 @@ pub struct EditMarks {
     pub is_inexact: bool,
     /// The reason to ask a person instead of accepting the edit.
     pub uncertainty: Option<EditUncertainty>,
+    /// The change of units that the listing does not show: its safety stock, and holds of other listings.
+    #[serde(with = "formats::since_5")]
+    pub unshown: i64,
 }
 
 /// The sum of a listing's differences that no order explained in time.
@@ -88,6 +94,8 @@ impl Edit {
         let (old, new) = (self.marks, later.marks);
         let marks = EditMarks {
             masked: old.masked + new.masked,
+            unshown: old.unshown + new.unshown,
+            is_carried: if later.units > 0 { new.is_carried } else { old.is_carried },
             restocked: old.restocked.max(if new.is_partly_sold { new.restocked } else { 0 }),
             is_inexact: old.is_inexact || new.is_inexact,
             uncertainty: old.uncertainty.or(new.uncertainty),
@@ -115,7 +123,7 @@ impl Listing {
     #[must_use]
     pub fn carried(&self) -> i64 {
         let carried = self.discrepancy.unexplained.edits().filter(|found| found.marks.is_carried);
-        carried.map(|found| found.units + found.marks.masked).sum()
+        carried.map(|found| found.units + found.marks.masked + found.marks.unshown).sum()
     }
 
     /// Returns true if the size of an edit depends on the next reading.

@@ -37,6 +37,9 @@ pub enum Trace {
     /// The shop reported a write that is left to a reading.
     #[serde(rename = "since 5: Written")]
     Written { origin: WriteOrigin, is_raise: bool },
+    /// An order took these units, at this time of the shop's clock.
+    #[serde(rename = "since 5: Sold")]
+    Sold { units: i64, at: Millis },
 }
 
 /// An edit that the ledger has recorded.
@@ -64,6 +67,7 @@ impl Trace {
             | Self::Reported
             | Self::LateSales
             | Self::Crossed
+            | Self::Sold { .. }
             | Self::Written { .. }
             | Self::Restocked => ECHO_WITHIN_MS,
             Self::Received(_) | Self::Accepted(_) => SAME_DELIVERY_WITHIN_MS,

@@ -350,6 +350,10 @@ impl Unexplained {
                 let part = Difference { units: found.units.signum() * taken, ..*found };
                 found.units -= part.units;
                 units -= taken;
+                if evidence == Evidence::Restock {
+                    // The listing is no longer empty.
+                    found.marks.unshown = 0;
+                }
                 ended.push(part);
             }
         }
