@@ -27,7 +27,7 @@ pub(super) struct WritesRead {
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     /// Stores the new writes. After an error, it resumes at the same page.
     pub(super) async fn read_writes(&self, round: &mut PollRound) -> Result<(), PollPause> {
-        let Some(earliest) = self.earliest_write(round.began) else { return Ok(()) };
+        let Some(earliest) = self.earliest_write() else { return Ok(()) };
         let read = &mut round.writes;
         let since = earliest.max(round.from).max(read.until.saturating_sub(OVERLAP_MS));
         loop {
@@ -46,16 +46,15 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         }
     }
 
-    /// The time from which the state recognises a repeated write; `None` if the shop keeps no log. Each plugin that reports its
+    /// The time at which the channel was connected; `None` if the shop keeps no log. Each plugin that reports its
     /// version keeps one.
-    fn earliest_write(&self, now: Millis) -> Option<Millis> {
+    fn earliest_write(&self) -> Option<Millis> {
         let name = self.channel.name.as_str();
         self.cluster.read_state(|state| {
             let channel = state.data().channels.get(name)?;
             let protection = state.data().protection(name);
-            let remembered = now.saturating_sub(channel.definition.dedup_window_ms);
             let has_log = protection.is_active && protection.plugin().is_some();
-            has_log.then_some(remembered.max(channel.since))
+            has_log.then_some(channel.since)
         })
     }
 }
