@@ -52,12 +52,13 @@ final class WritesTest extends PluginCase {
 		$this->assertCount( 2, $this->reported() );
 	}
 
-	public function test_a_sale_and_its_second_deduction_are_no_edits(): void {
+	public function test_a_sale_waits_for_a_poll_and_its_second_deduction_is_no_persons(): void {
 		wc_reduce_stock_levels();
+		$this->assertSame( array(), $this->reported() );
 		add_action( 'woocommerce_payment_complete', fn () => wc_update_product_stock( $this->mug, 8 ) );
 		do_action( 'woocommerce_payment_complete' );
-		$this->assertSame( array( 'order 10>9', 'order 9>8' ), $this->logged() );
-		$this->assertSame( array(), $this->reported() );
+		$this->assertSame( array( 'order 10>9', 'app 9>8' ), $this->logged() );
+		$this->assertCount( 1, $this->reported() );
 	}
 
 	public function test_programs_are_no_persons(): void {
