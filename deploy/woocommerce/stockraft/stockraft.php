@@ -27,6 +27,7 @@ defined( 'ABSPATH' ) || exit;
 require_once __DIR__ . '/includes/class-checkout.php';
 require_once __DIR__ . '/includes/class-client.php';
 require_once __DIR__ . '/includes/class-origin.php';
+require_once __DIR__ . '/includes/class-held-edits.php';
 require_once __DIR__ . '/includes/class-pairing.php';
 require_once __DIR__ . '/includes/class-payload.php';
 require_once __DIR__ . '/includes/class-pushes.php';
@@ -49,6 +50,7 @@ add_action(
 			$reporter = new Reporter( $client, Reporter::finisher(), 'cli' === PHP_SAPI );
 			$reporter->register();
 			( new Checkout( $client, $reporter ) )->register();
+			( new Held_Edits() )->register();
 			( new Quick_Edit() )->register();
 		}
 		if ( $client && Write_Log::is_on() ) {

@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use futures::future::try_join_all;
 use state::command::reply::RequestOutcome;
-use state::command::{ApiRequest, RequestedChange};
+use state::command::{ApiRequest, RequestedChange, WriteOrigin};
 use state::listing::{EditUncertainty, ListingId, ListingKey};
 use state::sync::drift::{Drift, ShopDecision};
 use state::sync::edits::EditMode;
@@ -64,6 +64,16 @@ const fn uncertainty_in_words(uncertainty: EditUncertainty) -> &'static str {
         EditUncertainty::Repeated => "The number has appeared before.",
         EditUncertainty::Orders => "The difference cannot be told apart from recent orders.",
         EditUncertainty::LatePush => "The shop did not confirm an earlier update.",
+        EditUncertainty::DeductedTwice => "A plugin may have deducted an order twice.",
+    }
+}
+
+const fn origin_in_words(origin: WriteOrigin) -> &'static str {
+    match origin {
+        WriteOrigin::Person => "The shop reported a change by a person.",
+        WriteOrigin::Import => "The shop reported a change by an import.",
+        WriteOrigin::App => "The shop reported a change by another app.",
+        WriteOrigin::Order | WriteOrigin::Stockraft => "The shop reported a change.",
     }
 }
 
@@ -84,6 +94,7 @@ pub(crate) fn details(data: &Data, key: &ListingKey, sku: &str, drift: &Drift) -
         .edits
         .uncertainty
         .filter(|uncertainty| accepts || *uncertainty == EditUncertainty::Implausible);
+    let cause = uncertainty.map(uncertainty_in_words).or(drift.edits.origin.map(origin_in_words));
     DriftDetails {
         id: drift.number.to_string(),
         channel: channel.into(),
@@ -91,7 +102,7 @@ pub(crate) fn details(data: &Data, key: &ListingKey, sku: &str, drift: &Drift) -
         units: drift.units,
         since: rfc3339(drift.since),
         location: key.location().map(Into::into),
-        cause: of_erp.or(uncertainty.map(|uncertainty| uncertainty_in_words(uncertainty).into())),
+        cause: of_erp.or(cause.map(Into::into)),
         sells_from: sources.unwrap_or_default().to_vec(),
         available: sources.map(|sources| data.available_in(sku, sources)),
         withheld: data.withheld(key, sku),

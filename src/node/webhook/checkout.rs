@@ -24,6 +24,8 @@ use crate::replica::cluster_view::ClusterView as _;
 
 /// The beginning of the paths.
 pub(super) const PREFIX: &str = "/checkout/";
+/// The SKUs of held edits that the response to a status names.
+const HELD_SKUS_MAX: usize = 5;
 /// No buyer waits longer.
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -51,6 +53,15 @@ pub fn urls(config: &Config, data: &Data, channel: &ChannelConfig) -> Vec<String
 
 fn is_loopback(url: &str) -> bool {
     url.parse::<Uri>().is_ok_and(|uri| uri.host().is_some_and(connectors::settings::is_loopback))
+}
+
+/// The number of a shop's undecided drifts, and the SKUs of the newest, for a notice in its admin.
+fn held_edits(data: &Data, channel: &str) -> serde_json::Value {
+    let mut held: Vec<_> = data.drifts.of_shop(channel).collect();
+    held.sort_unstable_by_key(|(_, drift)| drift.number);
+    let newest = held.iter().rev().take(HELD_SKUS_MAX);
+    let skus: Vec<&str> = newest.map(|(id, _)| id.sku.as_str()).collect();
+    json!({ "count": held.len(), "skus": skus })
 }
 
 impl WebhookServer {
@@ -134,7 +145,8 @@ impl WebhookServer {
                     self.cluster.read_state(|state| urls(&self.config, state.data(), channel));
                 let keys: Vec<_> =
                     channel.orders.iter().flat_map(|orders| &orders.original_keys).collect();
-                json!({ "result": "noted", "urls": urls, "original_keys": keys, "reads_writes": reads_writes })
+                let held = self.cluster.read_state(|state| held_edits(state.data(), &channel.name));
+                json!({ "result": "noted", "held_edits": held, "urls": urls, "original_keys": keys, "reads_writes": reads_writes })
             }
             _ => return Err(retry_later("the cluster did not accept the request")),
         };

@@ -99,6 +99,7 @@ final class Client {
 			update_option( 'stockraft_failures', (int) get_option( 'stockraft_failures' ) + 1, false );
 			return $response;
 		}
+		Held_Edits::store( $response['held_edits'] ?? null );
 		delete_option( 'stockraft_failures' );
 		Write_Log::maintain( true === ( $response['reads_writes'] ?? false ) );
 		$urls = array_merge( $this->pairing->urls, Pairing::valid_urls( $response['urls'] ?? null ) );

@@ -100,7 +100,7 @@ final class Pairing {
 		foreach ( array( 'code', 'site', 'timeout_ms', 'latencies', 'unchecked', 'failures', 'original_keys', 'logs_writes' ) as $name ) {
 			delete_option( "stockraft_$name" );
 		}
-		foreach ( array( 'holds_paused', 'reports_paused', 'status_sent', 'event_lost' ) as $name ) {
+		foreach ( array( 'held_edits', 'holds_paused', 'reports_paused', 'status_sent', 'event_lost' ) as $name ) {
 			delete_transient( "stockraft_$name" );
 		}
 	}

@@ -100,6 +100,11 @@ final class Settings {
 		}
 		Pairing::erase();
 		$response = ( new Client( $pairing ) )->status( true, (bool) Reporter::finisher() );
+		if ( is_wp_error( $response ) && 'http_request_failed' === $response->get_error_code() ) {
+			/* translators: 1: an error message, 2: web addresses */
+			$text = __( 'Pairing failed: %1$s. This shop cannot reach %2$s. Check the public address of Stockraft in its console, and copy the code again.', 'stockraft' );
+			return new WP_Error( 'failed', sprintf( $text, $response->get_error_message(), implode( ', ', $pairing->urls ) ) );
+		}
 		if ( is_wp_error( $response ) ) {
 			/* translators: %s: an error message */
 			return new WP_Error( 'failed', sprintf( __( 'Pairing failed: %s', 'stockraft' ), $response->get_error_message() ) );

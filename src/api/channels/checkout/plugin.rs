@@ -27,6 +27,7 @@ const FILES: &[(&str, &str)] = embedded![
     "includes/class-checkout.php",
     "includes/class-client.php",
     "includes/class-origin.php",
+    "includes/class-held-edits.php",
     "includes/class-pairing.php",
     "includes/class-payload.php",
     "includes/class-pushes.php",
