@@ -65,6 +65,9 @@ const fn uncertainty_in_words(uncertainty: EditUncertainty) -> &'static str {
         EditUncertainty::Orders => "The difference cannot be told apart from recent orders.",
         EditUncertainty::LatePush => "The shop did not confirm an earlier update.",
         EditUncertainty::DeductedTwice => "A plugin may have deducted an order twice.",
+        EditUncertainty::Unlogged => {
+            "The shop logged no such edit. A restore, an import by SQL or a double deduction can cause this."
+        }
     }
 }
 

@@ -278,6 +278,9 @@ impl Engine {
         edit = edit.doubted(is_copy.then_some(EditUncertainty::Repeated));
         let is_doubled = uncertainty::repeats_sale(listing, edit, now);
         edit = edit.doubted(is_doubled.then_some(EditUncertainty::DeductedTwice));
+        if self.logs_writes(channel) {
+            edit = self.match_with_log(id, edit);
+        }
         let evaluated =
             |listing: &mut Listing| listing.record_evaluated(edit.marks.masked, edit.found_at, now);
         if self.change_listing(id, evaluated) == Some(true) || edit.marks.is_inexact {

@@ -7,9 +7,12 @@
 use super::EditMode;
 use crate::Millis;
 use crate::command::{ListingSpec, StockWrite, WriteOrigin};
-use crate::limits::{ECHO_WITHIN_MS, QUANTITY_MAX, SETTING_KEEP_MS};
+use crate::limits::{DAY_MS, ECHO_WITHIN_MS, QUANTITY_MAX, SETTING_KEEP_MS};
 use crate::listing::{Edit, EditUncertainty, Listing, ListingId, Trace};
 use crate::machine::{Engine, Work};
+
+/// The plugin deletes writes of this age from its log.
+const LOG_KEEP_MS: Millis = 3 * DAY_MS;
 
 /// The edit from `old` to `new`. A negative quantity reads as 0, so its units count as masked.
 fn edit_between(old: i64, new: i64, found_at: Millis) -> Edit {
@@ -56,8 +59,7 @@ impl Engine {
             } else {
                 self.trace(&id, Trace::Reported);
                 self.change_listing(&id, |listing| {
-                    let written = Trace::Written { origin, is_raise: edit.size() > 0 };
-                    listing.discrepancy.traces_mut().add(written, now);
+                    listing.discrepancy.traces_mut().add_written(origin, edit.size(), now);
                     listing.range.require_reading();
                 });
             }
@@ -65,12 +67,29 @@ impl Engine {
         }
     }
 
-    /// Returns true if a listing accepts edits, and no count includes a write of this time.
+    /// Returns true if a shop's plugin logs its writes. Each plugin that reports its version does.
+    pub(super) fn logs_writes(&self, channel: &str) -> bool {
+        let protection = self.data.protection(channel);
+        !self.before_0_5() && protection.is_active && protection.plugin().is_some()
+    }
+
+    /// Matches an edit that readings found with the logged writes, and doubts it if they do not cover it.
+    pub(super) fn match_with_log(&mut self, id: &ListingId, edit: Edit) -> Edit {
+        let (size, now) = (edit.size(), self.data.now);
+        let covered = self
+            .change_listing(id, |listing| listing.discrepancy.traces_mut().take_written(size, now));
+        edit.doubted((covered != Some(size.abs())).then_some(EditUncertainty::Unlogged))
+    }
+
+    /// Returns true if a listing accepts edits, its log is complete, and no count includes a write of this time.
     fn follows_writes(&self, id: &ListingId, listing: &Listing, at: Millis) -> bool {
         let data = &self.data;
         let Some(channel) = data.channels.get(id.channel()) else { return false };
         let counts = data.counts(&id.sku, channel.location_of(listing));
+        // A deleted write may have cancelled this one out, which only a reading shows.
+        let has_gap = (1..data.now.saturating_sub(LOG_KEEP_MS)).contains(&channel.polled_through);
         channel.definition.edit_mode() == EditMode::Accept
+            && !has_gap
             && channel.definition.receives_pushes()
             && channel.leaving.is_none()
             && channel.since <= at

@@ -3,14 +3,25 @@
 use proptest::prelude::RngExt as _;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 use state::command::WriteOrigin::{self, App, Import, Order, Person, Stockraft};
-use state::command::{Fact, StockWrite};
+use state::command::{Command, Fact, StockWrite};
 use state::limits::{DAY_MS, SECOND_MS};
 use state::listing::EditUncertainty;
+use state::sync::checkout::{CheckoutRequest, CheckoutStep, PluginVersion, ShopStatus};
 use state::sync::edits::EditMode::{Accept, Ask, Overwrite};
 
 use super::{SHOPS, Shops};
 
 impl Shops {
+    /// Shops that accept edits. The first has a plugin that logs its writes.
+    fn paired() -> Self {
+        let mut shops = Self::new(Accept);
+        let plugin = PluginVersion::parse("1.1.0");
+        let status = ShopStatus { is_active: true, plugin, ..ShopStatus::default() };
+        let request = CheckoutRequest { at: shops.node.now, step: CheckoutStep::Status(status) };
+        shops.node.apply(Command::Checkout { channel: "a".into(), request });
+        shops
+    }
+
     /// Changes a quantity, and logs the write for the next poll. Returns its report.
     fn log_write(&mut self, shop: usize, new: i64, origin: WriteOrigin) -> Fact {
         self.node.now += 1;
@@ -106,6 +117,46 @@ fn a_drift_names_the_reported_author() {
         let (_, drift) = shops.node.state.data().drifts.of_shop("a").next().unwrap();
         assert_eq!(drift.edits.origin, Some(origin));
     }
+}
+
+// Neither an evaluated write nor a smaller one may vouch for the restored units.
+#[test]
+fn a_single_restored_quantity_raises_no_other_shop() {
+    for typed in [27, 28] {
+        let mut shops = Shops::paired();
+        shops.write(0, 15, App);
+        shops.write(0, 20, App);
+        shops.rest();
+        shops.assert(20, &[]);
+        shops.set(0, 27);
+        shops.write(0, typed, App);
+        shops.rest();
+        shops.assert_kept(typed, 20, &[(typed - 20, Some(EditUncertainty::Unlogged))]);
+    }
+}
+
+#[test]
+fn a_second_write_for_an_order_is_asked_about_however_late_it_is_read() {
+    let mut shops = Shops::paired();
+    shops.sell(0, 2);
+    shops.rest();
+    shops.write(0, 6, Order);
+    shops.edit(0, 6);
+    assert_eq!(shops.drifts(), [(-2, Some(EditUncertainty::Unlogged))]);
+    assert_eq!((shops.available(), shops.shown()), (8, [6; 2]));
+}
+
+// The logged delivery would hide the breakage that the log has lost.
+#[test]
+fn a_gap_in_the_log_creates_no_stock() {
+    let mut shops = Shops::paired();
+    shops.rest();
+    shops.overwrite(0, 7);
+    shops.node.now += 4 * DAY_MS;
+    shops.log_write(0, 15, Person);
+    shops.poll(0);
+    shops.rest();
+    shops.assert(15, &[]);
 }
 
 // Edits are as small as sales, so that each can hide the other. Reports overtake each other, and repeat.

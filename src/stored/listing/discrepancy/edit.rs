@@ -35,6 +35,9 @@ pub enum EditUncertainty {
     /// The decrease equals a sale of the same moment, which a payment plugin may have deducted twice.
     #[serde(rename = "since 5: DeductedTwice")]
     DeductedTwice,
+    /// The shop logs its writes, but no logged edit explains the difference.
+    #[serde(rename = "since 5: Unlogged")]
+    Unlogged,
 }
 
 /// The facts about a difference that matter if it turns out to be an edit.

@@ -11,7 +11,9 @@ use serde::{Deserialize, Serialize};
 use types::fact::WriteOrigin;
 
 use crate::Millis;
-use crate::limits::{ECHO_WITHIN_MS, SAME_DELIVERY_WITHIN_MS, TRACES_MAX, TYPED_KEEP_MS};
+use crate::limits::{
+    ECHO_WITHIN_MS, LEVEL_MAX, SAME_DELIVERY_WITHIN_MS, TRACES_MAX, TYPED_KEEP_MS,
+};
 
 /// An event of a listing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,9 +36,9 @@ pub enum Trace {
     Crossed,
     /// The shop put the units of an order back on sale.
     Restocked,
-    /// The shop reported a write that is left to a reading.
+    /// The shop reported writes that are left to a reading. No evaluated edit accounts for these `units` yet.
     #[serde(rename = "since 5: Written")]
-    Written { origin: WriteOrigin, is_raise: bool },
+    Written { origin: WriteOrigin, is_raise: bool, units: i64 },
     /// An order took these units, at this time of the shop's clock.
     #[serde(rename = "since 5: Sold")]
     Sold { units: i64, at: Millis },
@@ -106,11 +108,33 @@ impl ListingTraces {
         self.recent(now).find(|(candidate, _)| *candidate == trace).map(|(_, at)| at)
     }
 
+    /// Adds a reported write. It takes over the units of earlier writes in its direction.
+    pub fn add_written(&mut self, origin: WriteOrigin, size: i64, now: Millis) {
+        let units = self.take_written(size.signum() * LEVEL_MAX, now) + size.abs();
+        self.add(Trace::Written { origin, is_raise: size > 0, units }, now);
+    }
+
+    /// Uses up reported writes for an edit of `size`. Returns the number of units that they cover.
+    pub fn take_written(&mut self, size: i64, now: Millis) -> i64 {
+        self.forget(now, |_| false);
+        let mut covered = 0;
+        for (trace, _) in &mut self.0 {
+            if let Trace::Written { is_raise, units, .. } = trace
+                && *is_raise == (size > 0)
+            {
+                let taken = (size.abs() - covered).min(*units);
+                *units -= taken;
+                covered += taken;
+            }
+        }
+        covered
+    }
+
     /// The author of the last reported write with the sign of `units`.
     #[must_use]
     pub fn author_of(&self, units: i64, now: Millis) -> Option<WriteOrigin> {
         let authors = self.recent(now).filter_map(|(trace, _)| match trace {
-            Trace::Written { origin, is_raise } if is_raise == (units > 0) => Some(origin),
+            Trace::Written { origin, is_raise, .. } if is_raise == (units > 0) => Some(origin),
             _ => None,
         });
         authors.last()
