@@ -48,6 +48,10 @@ pub(crate) async fn explain(
     explained.await.map(Json)
 }
 
+fn timed((quantity, time): (i64, u64)) -> At {
+    At { quantity, time: rfc3339(time) }
+}
+
 fn of(
     frozen: &Frozen,
     history: &History,
@@ -73,6 +77,7 @@ fn of(
         parts.iter().flat_map(|(part, _)| others(data, part, sources, (sku, &key))).collect();
     let about = ExplainPath {
         withheld: data.withheld(&key, sku),
+        kept: data.kept(&key, sku),
         data,
         channel,
         sku,
@@ -82,7 +87,6 @@ fn of(
         allocation,
         call_error,
     };
-    let at = |(quantity, time): (i64, u64)| At { quantity, time: rfc3339(time) };
     let (lag_ms, lag_measured) = lag_of(data, channel);
     let level = data.level(sku, location).unwrap_or_default();
     let compared = level.compared_with(channel);
@@ -100,13 +104,13 @@ fn of(
         desired: allocation.desired,
         shown: listing.range.shown(),
         sent: listing.push.sent(),
-        confirmed: listing.push.confirmed().map(at),
-        observed: listing.range.observed().map(at),
+        confirmed: listing.push.confirmed().map(timed),
+        observed: listing.range.observed().map(timed),
         told: listing
             .range
             .reported()
             .or(compared.map(|entry| (entry.on_hand, entry.since)))
-            .map(at),
+            .map(timed),
         exposure: data.exposure(channel, &listing),
         stale_since: listing.push.stale().map(|stale| rfc3339(stale.since)),
         deadline: listing.push.stale().map(|stale| rfc3339(stale.deadline)),
@@ -215,6 +219,8 @@ struct ExplainPath<'a> {
     allocation: Allocation,
     /// The units that stay off sale for its own drift.
     withheld: i64,
+    /// The units that only this listing offers for its own drift.
+    kept: i64,
     /// Why calls for it fail, if this node makes them.
     call_error: Option<&'a str>,
 }
@@ -344,6 +350,11 @@ impl ExplainPath<'_> {
             let held_by = "held by channels for unpaid or draft orders, set aside there, or lowered there and not decided on";
             step("held", Some(held), held_by.into());
             why += " and held. The channel's own held units come on top: it subtracts them itself";
+        }
+        if self.kept > 0 {
+            let kept_for = "added in the shop and not decided on; only this listing offers them";
+            step("kept", Some(self.kept), kept_for.into());
+            why += ". Kept units come on top";
         }
         if listing.carried() > 0 {
             why += ". Units that were added in the shop come on top, until its orders are checked";
