@@ -166,7 +166,7 @@ final class Settings {
 	/** Says why the plugin is idle. */
 	private static function unpaired_reason(): string {
 		return Pairing::is_copy()
-			? __( 'Stockraft is off, because this site was paired under another address. Leave it off on a staging copy. If the shop has moved, pair it again.', 'stockraft' )
+			? __( 'Stockraft is off, because this site was paired under another address. Leave it off on a staging copy. If the shop has moved, enter its new address in the Stockraft console, and the pairing resumes.', 'stockraft' )
 			: __( 'Checkouts are not protected until you pair this shop with Stockraft.', 'stockraft' );
 	}
 
