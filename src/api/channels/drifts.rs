@@ -65,6 +65,7 @@ const fn uncertainty_in_words(uncertainty: EditUncertainty) -> &'static str {
         EditUncertainty::Orders => "The difference cannot be told apart from recent orders.",
         EditUncertainty::LatePush => "The shop did not confirm an earlier update.",
         EditUncertainty::DeductedTwice => "A plugin may have deducted an order twice.",
+        EditUncertainty::Busy => "Orders arrived during the edit, so check its size.",
         EditUncertainty::Unlogged => {
             "The shop logged no such edit. A restore, an import by SQL or a double deduction can cause this."
         }

@@ -1,5 +1,5 @@
-//! Promise: an edit of a listing that sells every few seconds is recorded exactly, without a person. Each test lists the known
-//! misses of that promise, and allows no others.
+//! Promise: an edit of a listing that sells every few seconds is recorded exactly. A person confirms an estimated size,
+//! but no reported write. Each test lists the known misses of that promise, and allows no others.
 //!
 //! The shop is a model in steps of 100 ms. Sales and cancellations fall between the reading and the writing of pushes, and their
 //! webhooks are late or lost.
@@ -234,9 +234,10 @@ fn play(
         }
         run.rest();
         let drifts = &run.node.state.data().drifts;
-        // Without its author, a decrease that equals a simultaneous sale must be asked about.
+        // Without its author, an edit that overlaps or equals a simultaneous sale must be asked about.
         let is_required = |reason: Option<EditUncertainty>| {
-            edits == Some(Report::Quantity) && reason == Some(EditUncertainty::DeductedTwice)
+            edits == Some(Report::Quantity)
+                && matches!(reason, Some(EditUncertainty::DeductedTwice | EditUncertainty::Busy))
         };
         let is_asked = drifts.of_shop("a").any(|(_, drift)| !is_required(drift.edits.uncertainty));
         let question = is_asked.then_some(Miss::Question);

@@ -280,6 +280,9 @@ impl Engine {
         edit = edit.doubted(is_doubled.then_some(EditUncertainty::DeductedTwice));
         if self.logs_writes(channel) {
             edit = self.match_with_log(id, edit);
+        } else if !self.before_0_5() && mode == EditMode::Accept && edit.marks.unshown == 0 {
+            // A drift cannot hold unshown units, which a typed 0 must take off sale.
+            edit = edit.doubted(edit.is_estimated().then_some(EditUncertainty::Busy));
         }
         let evaluated =
             |listing: &mut Listing| listing.record_evaluated(edit.marks.masked, edit.found_at, now);

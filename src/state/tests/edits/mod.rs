@@ -155,6 +155,20 @@ impl Shops {
         self.rest();
     }
 
+    /// Rests, and accepts the estimated edits. Any other question stays open.
+    fn rest_and_confirm(&mut self) {
+        self.rest();
+        let all = self.node.state.data().drifts.by_listing().entries().iter();
+        let estimated: Vec<u64> = all
+            .filter(|(_, drift)| drift.edits.uncertainty == Some(EditUncertainty::Busy))
+            .map(|(_, drift)| drift.number)
+            .collect();
+        for drift in estimated {
+            self.node.apply(Command::Decide { drift, accept: true });
+            self.rest();
+        }
+    }
+
     fn change(&mut self, step: ChangeStep) {
         self.node.apply(Command::Change { step, token: None });
     }
@@ -234,6 +248,17 @@ fn an_accepted_edit_names_its_shop_and_can_be_undone() {
     }
 }
 
+#[test]
+fn an_edit_among_sales_is_asked_about_and_not_reverted() {
+    for (typed, shown) in [(28, [28, 8]), (3, [3, 3])] {
+        let mut shops = Shops::new(Accept);
+        shops.sell(0, 2);
+        shops.edit(0, typed);
+        assert_eq!(shops.drifts(), [(typed - 8, Some(EditUncertainty::Busy))]);
+        assert_eq!((shops.available(), shops.shown()), (8, shown));
+    }
+}
+
 // The reading shows the edit less the sale. The edit, the sale, its order and the reading come in every order.
 #[test]
 fn an_edit_during_a_sale_keeps_its_size() {
@@ -250,7 +275,7 @@ fn an_edit_during_a_sale_keeps_its_size() {
                 }
             }
             println!("{steps}, sold in {seller}, {units:+}");
-            shops.rest();
+            shops.rest_and_confirm();
             shops.assert(8 + units, &[]);
         }
     }
@@ -300,7 +325,7 @@ fn a_delivery_during_an_outage_is_not_lost_in_its_sales() {
             shops.node.now += 30 * SECOND_MS;
         }
         shops.poll(0);
-        shops.rest();
+        shops.rest_and_confirm();
         if delivered < 8 {
             shops.assert(2, &[(delivered, Some(EditUncertainty::Orders))]);
             shops.decide(true);
@@ -699,7 +724,7 @@ fn a_sale_with_an_exact_time_hides_a_part_of_an_edit() {
     shops.poll(1);
     shops.sync();
     shops.sell(0, 2);
-    shops.rest();
+    shops.rest_and_confirm();
     shops.assert(520, &[]);
 }
 
@@ -723,7 +748,7 @@ fn a_sale_during_the_push_that_finds_an_edit_hides_nothing() {
     let followed = Settled::Followed { read: 40, quantity };
     shops.node.apply(common::settle("a", (epoch, shops.node.index), &sku, revision, followed));
     shops.poll(0);
-    shops.rest();
+    shops.rest_and_confirm();
     assert_eq!(shops.available(), 539);
 }
 
@@ -761,7 +786,7 @@ fn overwritten_sales_do_not_enlarge_an_edit() {
         assert_eq!(shops.shown()[0], expected, "the push overwrites the sale");
     }
     shops.poll(0);
-    shops.rest();
+    shops.rest_and_confirm();
     shops.assert(536, &[]);
 }
 
@@ -785,7 +810,7 @@ fn orders_that_cross_a_push_do_not_change_a_waiting_edit() {
             shops.orders[0].extend(shops.stores[0].change(0, cancel, shops.node.now));
         });
         println!("edit {edit:+}, order {ordered:+}");
-        shops.rest();
+        shops.rest_and_confirm();
         shops.assert(499 + edit - ordered, &[]);
     }
 }
@@ -907,21 +932,21 @@ fn a_hidden_sale_may_explain_a_later_reading() {
         shops.sell(1, 2);
         shops.set(1, 526);
         shops.sell(0, 2);
-        shops.rest();
+        shops.rest_and_confirm();
         shops.assert(524, &[]);
     }
 }
 
 // The second sale leaves the number that was about to be pushed. That looked like an echo, and the doubt passed to the edit.
 #[test]
-fn equal_sales_in_both_shops_put_no_edit_in_doubt() {
+fn equal_sales_in_both_shops_are_no_echo() {
     let mut shops = Shops::with(Accept, 1, 500);
     shops.set(0, 468);
     shops.sync();
     shops.sell(1, 2);
     shops.poll(1);
     shops.sell(0, 2);
-    shops.rest();
+    shops.rest_and_confirm();
     shops.assert(464, &[]);
 }
 
@@ -944,7 +969,7 @@ fn a_restock_that_no_reading_shows_asks_for_a_count() {
 
 // The reading that finds a shop's own sale again would look like a copy of the other shop's sale.
 #[test]
-fn equal_sales_after_an_edit_raise_no_question() {
+fn equal_sales_after_an_edit_are_no_copy() {
     let mut shops = Shops::with(Accept, 1, 500);
     shops.set(1, 468);
     shops.sync();
@@ -952,7 +977,7 @@ fn equal_sales_after_an_edit_raise_no_question() {
     shops.sell(0, 2);
     shops.poll(1);
     shops.set(0, 466);
-    shops.rest();
+    shops.rest_and_confirm();
     shops.assert(464, &[]);
 }
 
@@ -998,7 +1023,7 @@ proptest! {
                     _ => { shops.set(shop, shown + units); shelf += units; }
                 }
             }
-            shops.rest();
+            shops.rest_and_confirm();
             shops.assert(shelf, &[]);
             shops.node.now += 2 * DAY_MS;
         }

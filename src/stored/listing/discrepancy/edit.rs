@@ -38,6 +38,9 @@ pub enum EditUncertainty {
     /// The shop logs its writes, but no logged edit explains the difference.
     #[serde(rename = "since 5: Unlogged")]
     Unlogged,
+    /// The listing's own orders overlap the edit, so its size is an estimate.
+    #[serde(rename = "since 5: Busy")]
+    Busy,
 }
 
 /// The facts about a difference that matter if it turns out to be an edit.
@@ -100,6 +103,7 @@ impl Edit {
             unshown: old.unshown + new.unshown,
             is_carried: if later.units > 0 { new.is_carried } else { old.is_carried },
             restocked: old.restocked.max(if new.is_partly_sold { new.restocked } else { 0 }),
+            is_partly_sold: old.is_partly_sold || new.is_partly_sold,
             is_inexact: old.is_inexact || new.is_inexact,
             uncertainty: old.uncertainty.or(new.uncertainty),
             ..new
@@ -111,6 +115,12 @@ impl Edit {
     #[must_use]
     pub const fn size(self) -> i64 {
         self.units + self.marks.masked
+    }
+
+    /// Returns true if orders hid, explained or crossed a part of the edit.
+    #[must_use]
+    pub const fn is_estimated(self) -> bool {
+        self.marks.masked != 0 || self.marks.is_partly_sold || self.marks.is_inexact
     }
 
     /// Sets the uncertainty, unless the edit already has one.
