@@ -86,13 +86,14 @@ impl OrderSource for Store {
         shopify::orders(response.as_bytes()).map_err(ApiError::Refused)
     }
 
-    /// Two pages, each of which asks for an order that is named after its request. The second fails while `unknown` is set.
+    /// Two pages, each of which asks for an order that is named after its request. The second fails `unknown` times.
     async fn stock_writes(
         &self,
         since_ms: u64,
         page: Option<&str>,
     ) -> Result<RecordsPage, ApiError> {
-        if page.is_some() && self.unknown.swap(0, Ordering::Relaxed) > 0 {
+        if page.is_some() && self.unknown.load(Ordering::Relaxed) > 0 {
+            self.unknown.fetch_sub(1, Ordering::Relaxed);
             return Err(ApiError::Unreachable("down".into()));
         }
         let order = format!("{since_ms}/{}", page.unwrap_or("1"));
@@ -187,16 +188,33 @@ async fn a_note_is_agreed_on_behind_what_it_is_about() {
     }
 }
 
+/// A shop with the plugin, whose log fails so many times.
+fn paired(plugin: Option<PluginVersion>, failures: u32) -> Bench {
+    let mut bench = bench();
+    bench.poller.source =
+        Box::new(Store { on_a_page: 0, unknown: AtomicU32::new(failures), ..store() });
+    let status = ShopStatus { is_active: true, plugin, ..ShopStatus::default() };
+    let request = CheckoutRequest { at: NOW, step: CheckoutStep::Status(status) };
+    bench.poller.cluster.apply(Command::Checkout { channel: "shop".into(), request });
+    bench
+}
+
+// A shop whose orders can be read would never be raised again.
+#[tokio::test]
+async fn a_log_that_keeps_failing_stalls_no_poll() {
+    let (mut bench, mut left) = (paired(PluginVersion::parse("1.1.0"), u32::MAX), None);
+    bench.poller.poll(&mut left, NOW).await.unwrap_err();
+    let round = bench.poller.poll(&mut left, NOW).await.unwrap().unwrap();
+    assert_eq!(round.writes.until, round.began);
+    bench.agree(Lane::Urgent);
+    assert!(bench.polled());
+}
+
 // A poll that ends without the whole log would skip an edit whose report was lost. An older plugin has no log to ask for.
 #[tokio::test]
 async fn a_poll_ends_only_after_the_log_of_writes() {
     for plugin in [None, PluginVersion::parse("1.1.0")] {
-        let mut bench = bench();
-        bench.poller.source =
-            Box::new(Store { on_a_page: 0, unknown: AtomicU32::new(1), ..store() });
-        let status = ShopStatus { is_active: true, plugin, ..ShopStatus::default() };
-        let request = CheckoutRequest { at: NOW, step: CheckoutStep::Status(status) };
-        bench.poller.cluster.apply(Command::Checkout { channel: "shop".into(), request });
+        let mut bench = paired(plugin, 1);
         let mut left = None;
         assert_eq!(bench.poller.poll(&mut left, NOW).await.is_err(), plugin.is_some());
         bench.agree(Lane::Urgent);

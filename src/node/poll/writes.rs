@@ -3,6 +3,7 @@
 //! The log is read by time, because its numbers go back when the shop's database is restored. The cursor of orders moves only
 //! after the log was read, so it also serves a node that has restarted or taken over.
 
+use connectors::api::ApiError;
 use state::Millis;
 use state::limits::MINUTE_MS;
 
@@ -18,15 +19,33 @@ const OVERLAP_MS: Millis = MINUTE_MS;
 /// The progress of one poll in the log.
 #[derive(Debug, Default)]
 pub(super) struct WritesRead {
-    /// The shop's time at the end of the last complete reading, or 0.
+    /// The time until which the log was read or skipped, or 0.
     pub(super) until: Millis,
     page: Option<String>,
     pages: PagesRead,
+    /// True if the request for this page has failed once.
+    has_failed: bool,
 }
 
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
-    /// Stores the new writes. After an error, it resumes at the same page.
+    /// Stores the new writes. A log that keeps failing is skipped, because the shop is not raised until its poll ends.
+    /// Readings then find the unreported edits, as in a shop without the plugin.
     pub(super) async fn read_writes(&self, round: &mut PollRound) -> Result<(), PollPause> {
+        let Err(reason) = self.read_log(round).await else { return Ok(()) };
+        if matches!(reason, PollPause::Later(_) | PollPause::Api(ApiError::Limited { .. })) {
+            return Err(reason);
+        }
+        if reason.passes() && !round.writes.has_failed {
+            round.writes.has_failed = true;
+            return Err(reason);
+        }
+        self.failed(&reason, "the plugin's log of stock writes cannot be read, and is skipped");
+        round.writes.until = round.began;
+        Ok(())
+    }
+
+    /// Reads the remaining pages. After an error, it resumes at the same page.
+    async fn read_log(&self, round: &mut PollRound) -> Result<(), PollPause> {
         let Some(earliest) = self.earliest_write() else { return Ok(()) };
         let read = &mut round.writes;
         let since = earliest.max(round.from).max(read.until.saturating_sub(OVERLAP_MS));
@@ -41,7 +60,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 return Ok(());
             };
             read.pages.count(content, &next).map_err(PollPause::Endless)?;
-            read.page = Some(next);
+            (read.page, read.has_failed) = (Some(next), false);
             tokio::time::sleep(read.pages.pause()).await;
         }
     }
