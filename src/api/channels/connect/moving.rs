@@ -68,14 +68,7 @@ pub(super) async fn check(
     }
     let orders = shared_orders(admin, &channel).await?;
     let is_moved = if is_same_account {
-        // The state keeps such a channel live, so it cannot start anew.
-        let is_complete = matches!(orders, SharedOrders::All | SharedOrders::Unknown);
-        if !is_complete && requested.shop_moved != Some(true) {
-            return Err(wrong(
-                "this site gives the shop's home page but lacks recent orders, so it may be a copy. Set shop_moved to yes if \
-                 this is your live shop",
-            ));
-        }
+        check_alias(orders, requested.shop_moved).map_err(wrong)?;
         true
     } else {
         let former = former_address(requested, exam, &to).await;
@@ -91,6 +84,21 @@ pub(super) async fn check(
         );
     }
     Ok(is_moved)
+}
+
+/// Accepts a site that gives the shop's home page. The state keeps such a channel live, so it cannot start anew.
+const fn check_alias(orders: SharedOrders, answer: Option<bool>) -> Result<(), &'static str> {
+    match (orders, answer) {
+        (_, Some(false)) => Err(
+            "this site gives the shop's home page, so it cannot count as a different shop. Change its Site Address in \
+             WordPress first",
+        ),
+        (SharedOrders::Part | SharedOrders::Zero, None) => Err(
+            "this site gives the shop's home page but lacks recent orders, so it may be a copy. Set shop_moved to yes if \
+             this is your live shop",
+        ),
+        _ => Ok(()),
+    }
 }
 
 /// Returns true for a move, and false for a different shop. A person's answer only fills a gap in the evidence.
@@ -203,7 +211,17 @@ fn key_of(record: &PolledRecord) -> Option<u64> {
 mod tests {
     use super::FormerAddress::{Forwards, Serves, Silent};
     use super::SharedOrders::{All, Part, Unknown, Zero};
-    use super::decide;
+    use super::{check_alias, decide};
+
+    // A fresh copy would go live although the merchant has said that it is a different shop.
+    #[test]
+    fn a_site_with_the_same_home_page_is_rejected_after_a_no() {
+        for (orders, unasked) in [(All, true), (Unknown, true), (Part, false), (Zero, false)] {
+            let results =
+                [None, Some(true), Some(false)].map(|answer| check_alias(orders, answer).is_ok());
+            assert_eq!(results, [unasked, true, false]);
+        }
+    }
 
     // A copy that is taken for the shop would get its quantities, while the shop sells unnoticed.
     #[test]
