@@ -1,7 +1,7 @@
 <?php
 /** A shop that has moved must resume its pairing, and a copy must not. */
 
-use Stockraft\Pairing;
+use Stockraft\{Pairing, Write_Log};
 
 final class MoveTest extends PluginCase {
 
@@ -21,11 +21,13 @@ final class MoveTest extends PluginCase {
 		$this->assertSame( array( 'status' ), array_unique( $this->sent() ) );
 		$this->assertTrue( Pairing::is_copy() );
 
-		site()->node = fn () => OK;
+		site()->node = fn () => array( 200, '{"result":"noted","reads_writes":true}' );
 		$this->request( 'stockraft/0.5.0' );
 		$this->assertTrue( Pairing::is_copy(), 'attempts are spaced' );
 		site()->clock += 60;
 		$this->request( 'stockraft/0.5.0' );
 		$this->assertNotNull( Pairing::load() );
+		$this->assertTrue( Write_Log::is_on() );
+		$this->assertEmpty( get_option( 'stockraft_failures' ) );
 	}
 }

@@ -5,6 +5,7 @@ use std::fs;
 use marketplace::connect::{shop_config, shop_listing, shop_target};
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
 use serde_json::{Value, json};
+use testkit::checkout::PairedCheckout;
 use testkit::{Cluster, Node, TOKEN, stockraft, until_true};
 
 /// The SKU that the tests look at. There are eleven more.
@@ -288,6 +289,14 @@ async fn an_import_in_a_shop_is_one_decision() {
     assert!(seller.run(&["drift", "accept", "--channel", "woo", "--dry-run"]).contains("P-12"));
     assert_eq!(drifts().await[0]["withheld"], 40);
     let listed = drifts().await;
+    let plugin = PairedCheckout::pair(seller.node(), "woo").await.unwrap();
+    let held_edits = async || {
+        let status =
+            json!({ "type": "status", "at_ms": base::clock::machine_ms(), "unchecked": 0 });
+        plugin.ask(seller.node(), &status).await.unwrap()["held_edits"].clone()
+    };
+    let newest: Vec<&Value> = listed.iter().rev().take(5).map(|drift| &drift["sku"]).collect();
+    assert_eq!(held_edits().await, json!({ "count": 12, "skus": newest }));
     let ids = [3, 7].map(|row| listed[row]["id"].as_str().unwrap());
     for (shop, only) in [("woo", json!([])), ("store", json!(ids))] {
         let decision = json!({ "through": ids[1], "accept": false, "only": only });
@@ -300,6 +309,7 @@ async fn an_import_in_a_shop_is_one_decision() {
     assert!(left.iter().all(|drift| !ids.contains(&drift["id"].as_str().unwrap())));
     seller.run(&["drift", "accept", "--channel", "woo", "--yes"]);
     assert_eq!(drifts().await, Vec::<Value>::new());
+    assert_eq!(held_edits().await, json!({ "count": 0, "skus": [] }));
     assert_eq!(seller.node().get("/v1/stock/P-12").await["on_hand"], 60);
     seller.close().await;
 }
