@@ -1,6 +1,6 @@
 //! Events after which sold or missing units could return to sale. They run side by side, each on its own SKU.
 //!
-//! A shop whose orders fail is not raised. So the other incidents need no raise after [`ORDERS_FAIL_AT`].
+//! A shop whose orders fail is not raised. So the other incidents need no raise from [`ORDERS_FAIL_AT`] until its orders work again.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::story::{Effect, Outcome, Story};
 
 /// Minutes of the phase.
 const ORDERS_FAIL_AT: u64 = 38;
-const END: u64 = 80;
+const END: u64 = 100;
 /// The time until all shops show a change that a webhook, a quick poll or a read of the last units finds.
 const PROMPT: Millis = 3 * MINUTE;
 /// The same for a full poll or a drift check.
@@ -37,10 +37,11 @@ enum Incident {
     Blocked,
     Shipments,
     OrdersFail,
+    Refill,
 }
 
 /// Each incident with its SKU, listing and stock. Multiples of 5 are listings of eBay's Inventory API.
-const INCIDENTS: [(Incident, &str, u64, Units); 14] = [
+const INCIDENTS: [(Incident, &str, u64, Units); 15] = [
     (Incident::OutOfStock(Amazon, 0), "OUT-OF-STOCK-AMAZON", 900_001, 1),
     (Incident::OutOfStock(Ebay, 1), "OUT-OF-STOCK-EBAY", 900_002, 1),
     (Incident::OutOfStock(Walmart, 2), "OUT-OF-STOCK-WALMART", 900_003, 1),
@@ -55,6 +56,7 @@ const INCIDENTS: [(Incident, &str, u64, Units); 14] = [
     (Incident::Shipments, "WALMART-SHIPMENTS", 900_012, 20),
     (Incident::OrdersFail, "ORDERS-FAIL", 900_013, 8),
     (Incident::ChangingOrder, "CHANGING-ORDER", 900_014, 3),
+    (Incident::Refill, "REFILLED", 900_015, 0),
 ];
 
 /// The items that only incidents use.
@@ -93,6 +95,7 @@ async fn play(incident: Incident, mut story: Story<'_>, setup: Setup) -> Outcome
         Incident::Blocked => blocked(&mut story).await,
         Incident::Shipments => shipments(&mut story).await,
         Incident::OrdersFail => orders_fail(&mut story).await,
+        Incident::Refill => refill(&mut story).await,
     };
     match played {
         Ok(()) => story.rest(END).await,
@@ -124,7 +127,7 @@ async fn unpaid_purchase(story: &mut Story<'_>) -> Result<(), ShopError> {
     let order = shop.check_out(&[(story.sku(), 1)])?;
     story.step("bought", Effect { stock: 2, within: PROMPT, until: 73 }).await;
     shop.pay(order)?;
-    story.step("paid", Effect { stock: 2, within: 0, until: END }).await;
+    story.step("paid", Effect { stock: 2, within: 0, until: 80 }).await;
     Ok(())
 }
 
@@ -237,6 +240,22 @@ async fn orders_fail(story: &mut Story<'_>) -> Result<(), ShopError> {
     story.step("orders work", Effect { stock: 0, within: 0, until: 74 }).await;
     // The 8 sold units are still on the shelf. They must count once, and raises must resume.
     story.merchant.count(sku, 10).await;
-    story.step("counted", Effect { stock: 2, within: 0, until: END }).await;
+    story.step("counted", Effect { stock: 2, within: 0, until: 80 }).await;
+    Ok(())
+}
+
+/// A delivery is typed into a shop and sells out. The next one has the same size, and must not pass for another app's write.
+async fn refill(story: &mut Story<'_>) -> Result<(), ShopError> {
+    let (shop, sku) = (story.shop(Shopify), story.sku());
+    // The mode applies to the whole shop, so its other incidents must be over.
+    story.rest(60).await;
+    story.merchant.accept_edits(shop).await;
+    story.rest(62).await;
+    shop.set_available(sku, 12)?;
+    story.step("typed", Effect { stock: 12, within: 0, until: 79 }).await;
+    shop.sell_one(sku, 12)?;
+    story.step("sold", Effect { stock: 0, within: PROMPT, until: 83 }).await;
+    shop.set_available(sku, 12)?;
+    story.step("refilled", Effect { stock: 12, within: 0, until: END }).await;
     Ok(())
 }

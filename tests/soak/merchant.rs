@@ -100,6 +100,11 @@ impl Merchant {
         self.upload("/v1/imports/stock", format!("sku,on_hand\n{sku},{on_hand}\n")).await;
     }
 
+    pub(crate) async fn accept_edits(&self, shop: &SimulatedShop) {
+        let path = format!("/v1/channels/{}/settings", shop.options().name);
+        self.api.call("POST", &path, Some(&json!({ "edits": "accept" }))).await.unwrap();
+    }
+
     pub(crate) async fn reject_drift(&self, id: &str) {
         self.api.call("POST", &format!("/v1/drifts/{id}/reject"), None).await.unwrap();
     }
