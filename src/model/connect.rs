@@ -63,7 +63,7 @@ pub struct ConnectRequest {
     pub kind: Option<String>,
     /// Values by the keys of a `[[channel]]`, with dots: `api.base_url`, `webhook_url`, `location`, `poll.every`. `secret` is
     /// that of its webhooks. Keys that are left out stay as they are, and an empty value removes one. With a new address,
-    /// all credentials must be given again. `shop_moved`, `yes` or `no`, says whether that is the same shop, if the checks ask.
+    /// all credentials must be given again. `shop_moved`, `yes` or `no`, says whether that is the same shop; `ask` rejects a doubtful one.
     #[serde(default)]
     pub settings: BTreeMap<String, String>,
     /// How far its listings link themselves; `create` for a new channel.

@@ -89,3 +89,18 @@ async fn a_moved_shop_keeps_its_sales_edits_and_pairing() {
     })
     .await;
 }
+
+// Scripts change a shop's address, and cannot answer a question.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_doubtful_address_is_a_different_shop_unless_a_person_is_asked() {
+    let cluster = Cluster::start(1, |_| {}).await;
+    let node = &cluster.nodes[0];
+    let former = start(ShopKind::WooCommerce, "MUG", 10).await;
+    connect(node, "woo", &former, "--opening shop --live --yes").await.unwrap();
+    former.set_outage(marketplace::Outage::Down);
+    let store = start(ShopKind::WooCommerce, "MUG", 10).await;
+    let said = connect(node, "woo", &store, "--set shop_moved=ask").await.unwrap_err();
+    assert!(said.contains("Set shop_moved to yes"), "{said}");
+    let said = connect(node, "woo", &store, "").await.unwrap();
+    assert!(said.contains("counts as a different shop"), "{said}");
+}

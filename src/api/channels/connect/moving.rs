@@ -16,7 +16,7 @@ use state::channel::connections::Stage;
 use state::{Data, Millis};
 use types::fact::Fact;
 
-use super::settings::{RequestedConnection, wrong};
+use super::settings::{RequestedConnection, ShopMoved, wrong};
 use crate::{AdminApi, Problem};
 
 /// The number of orders that are compared.
@@ -46,7 +46,8 @@ enum FormerAddress {
     Silent,
 }
 
-/// Returns true if the channel's shop has moved to the examined address, and adds the finding. Rejects a possible copy.
+/// Returns true if the channel's shop has moved to the examined address, and adds the finding. A possible copy is rejected if
+/// `shop_moved` is given. Otherwise it does not count as moved, so that no script needs an answer.
 pub(super) async fn check(
     admin: &AdminApi,
     requested: &mut RequestedConnection,
@@ -67,16 +68,25 @@ pub(super) async fn check(
         return Ok(false);
     }
     let orders = shared_orders(admin, &channel).await?;
-    let is_moved = if is_same_account {
-        check_alias(orders, requested.shop_moved).map_err(wrong)?;
-        true
+    let answer = requested.shop_moved.filter(|moved| *moved != ShopMoved::Ask);
+    let answer = answer.map(|moved| moved == ShopMoved::Yes);
+    let decision = if is_same_account {
+        check_alias(orders, answer).map(|()| true).map_err(String::from)
     } else {
-        let former = former_address(requested, exam, &to).await;
-        decide(orders, former, requested.shop_moved).map_err(wrong)?
+        decide(orders, former_address(requested, exam, &to).await, answer)
+    };
+    let is_moved = match decision {
+        Err(_) if requested.shop_moved.is_none() => false,
+        decision => decision.map_err(wrong)?,
     };
     if is_moved {
         requested.keep_pairing();
         exam.good(format!("the shop has moved from {from}, and keeps its history"));
+    } else if is_same_account {
+        exam.warn(
+            format!("this site lacks recent orders of {from}, so it may be a copy"),
+            "Check that it is your live shop",
+        );
     } else {
         exam.warn(
             format!("this counts as a different shop than {from}, and starts in shadow mode"),

@@ -43,9 +43,18 @@ pub(super) struct RequestedConnection {
     /// The settings of its connection, if it has one.
     pub(super) stored: ChannelSettings,
     /// A person's answer to whether a new address is that of the same shop.
-    pub(super) shop_moved: Option<bool>,
+    pub(super) shop_moved: Option<ShopMoved>,
     /// Why the credentials that the cluster has do not count.
     dropped: Option<String>,
+}
+
+/// The values of `shop_moved`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ShopMoved {
+    Yes,
+    No,
+    /// A doubtful address is rejected, so that a person can answer.
+    Ask,
 }
 
 pub(super) fn wrong(reason: impl Into<String>) -> Problem {
@@ -323,12 +332,13 @@ impl RequestedConnection {
 }
 
 /// Removes the answer about a move, which counts for one request and is never stored.
-fn take_shop_moved(given: &mut ChannelSettings) -> Result<Option<bool>, Problem> {
+fn take_shop_moved(given: &mut ChannelSettings) -> Result<Option<ShopMoved>, Problem> {
     match given.values.remove("shop_moved").as_deref() {
         None | Some("") => Ok(None),
-        Some("yes" | "true") => Ok(Some(true)),
-        Some("no" | "false") => Ok(Some(false)),
-        Some(_) => Err(wrong("shop_moved: write yes or no")),
+        Some("yes" | "true") => Ok(Some(ShopMoved::Yes)),
+        Some("no" | "false") => Ok(Some(ShopMoved::No)),
+        Some("ask") => Ok(Some(ShopMoved::Ask)),
+        Some(_) => Err(wrong("shop_moved: write yes, no or ask")),
     }
 }
 
