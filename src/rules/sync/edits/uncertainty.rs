@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use super::EditMode;
 use crate::Millis;
 use crate::channel::Channel;
+use crate::command::WriteOrigin;
 use crate::ledger::MovementKind;
 use crate::limits::{
     EQUAL_RAISES_MAX, FALLS_TOGETHER_MIN, MINUTE_MS, SECOND_MS, UNREPORTED_TOGETHER_MIN,
@@ -103,7 +104,9 @@ impl Engine {
     fn is_loop(&self, id: &ListingId, listing: &Listing, edit: Edit) -> bool {
         let (traces, now) = (listing.discrepancy.traces(), self.data.now);
         let is_retyped = edit.trace().is_some_and(|typed| traces.time_of(typed, now).is_some());
-        if is_retyped && (self.before_0_5() || self.data.drifts.by_listing.get(id).is_some()) {
+        let is_app = traces.author_of(edit.size(), now) == Some(WriteOrigin::App);
+        let is_asked = self.data.drifts.by_listing.get(id).is_some();
+        if is_retyped && (self.before_0_5() || is_asked || is_app) {
             return true;
         }
         let is_alike = |units: i64| units > 0 && (is_retyped || units == edit.size());
@@ -196,6 +199,8 @@ impl Engine {
             // Edits found up to a minute after a mass change count as part of it.
             let is_many = recent.many_at.is_some_and(|last| at <= last + MINUTE_MS);
             *edit = edit.doubted(is_many.then_some(EditUncertainty::Many));
+            // Nobody typed the quantities of a restore, and their units may be sold.
+            edit.marks.is_carried &= !(is_many && reports && is_unreported(id));
             recent.found.push((at, id.clone()));
         }
         // Keep only as many edits as the threshold needs.

@@ -473,7 +473,7 @@ fn an_unreported_import_is_one_decision_and_one_change() {
         shops.node.apply(Command::Reconcile { channel: "a".into(), unknown_for: 0 });
         shops.rest();
         assert_eq!(shops.drifts(), [(typed - 10, Some(EditUncertainty::Many)); 12]);
-        assert_eq!(shops.shown(), [typed, typed.min(10)]);
+        assert_eq!(shops.shown(), [typed.min(10); 2]);
         assert_eq!(shops.node.state.data().channels["a"].second_writer.seen_at, None);
         shops.decide(true);
         shops.each(|shops| shops.assert(typed, &[]));
@@ -497,7 +497,7 @@ fn a_restored_shop_creates_no_stock() {
     shops.each(|shops| shops.overwrite(0, 17));
     shops.sell(1, 1);
     shops.rest();
-    shops.assert_kept(16, 9, &[(7, Some(EditUncertainty::Many)); 4]);
+    shops.assert(9, &[(7, Some(EditUncertainty::Many)); 4]);
     let mut typed = Shops::with(Accept, 12, 10);
     typed.each(|shops| shops.set(0, 17));
     typed.rest();

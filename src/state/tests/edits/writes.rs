@@ -200,3 +200,16 @@ fn writes_are_exact_in_any_interleaving() {
         assert!(!shops.needs_count());
     }
 }
+
+#[test]
+fn an_app_that_restores_a_number_each_night_creates_no_stock() {
+    let mut shops = Shops::paired();
+    for _ in 0..4 {
+        shops.write(0, 15, App);
+        shops.rest();
+        shops.sell(0, 1);
+        shops.rest();
+        shops.node.now += DAY_MS;
+    }
+    shops.assert_kept(14, 11, &[(3, Some(EditUncertainty::Repeated))]);
+}
