@@ -561,7 +561,9 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         self.report_on_hand(round).await?;
         self.record_poll_end(round).await?;
         if let Some(cursor) = round.cursor() {
-            self.record(format!("polled:{cursor}"), Fact::Polled { cursor }).await?;
+            // A new connection clears the cursor, and may report the same one again.
+            let id = format!("polled:{cursor}@{}", self.channel.connection_version);
+            self.record(id, Fact::Polled { cursor }).await?;
         }
         self.metrics.polls.get_or_create(&metrics::of(&self.channel.name)).inc();
         Ok(true)
