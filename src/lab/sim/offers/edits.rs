@@ -9,7 +9,7 @@ use oracle::JudgedItem;
 use state::Command;
 use state::command::{ApiRequest, MovementRequest, Movements, StockCount};
 use state::ledger::MovementKind;
-use state::listing::ListingId;
+use state::listing::{EditUncertainty, ListingId};
 use tokio::time::sleep;
 
 use super::kinds::KINDS;
@@ -25,7 +25,7 @@ const EDITS_EVERY: Duration = Duration::from_secs(10);
 /// The least units of a delivery, and the most of a breakage.
 const DELIVERED_MIN: i64 = 12;
 const BROKEN_MAX: u64 = 4;
-/// The hub may ask about one in so many edits.
+/// The hub may ask about one in so many edits, besides those that overlap orders, about which it must ask.
 const ASKED_ONE_IN: usize = 4;
 /// The merchant does the requested counts this many rounds after the last customer, when all edits are recorded.
 const ROUNDS_UNTIL_COUNT: u32 = 60;
@@ -67,20 +67,21 @@ fn edit(sim: &Sim, world: &mut World, sku: &str) {
     }
 }
 
-/// Returns the number of drifts that were accepted.
+/// Returns the number of accepted drifts that count towards the limit.
 fn accept_drifts(world: &mut World) -> usize {
-    let drifts = |world: &World| -> Vec<u64> {
+    let drifts = |world: &World| -> Vec<(u64, Option<EditUncertainty>)> {
         let known = world.log.head.state.data().drifts.by_listing().entries().iter();
         let of_edited = known.filter(|(ListingId { key, .. }, _)| {
             KINDS.iter().any(|kind| kind.name == key.channel() && EDITED.contains(&kind.shop))
         });
-        of_edited.map(|(_, drift)| drift.number).collect()
+        of_edited.map(|(_, drift)| (drift.number, drift.edits.uncertainty)).collect()
     };
     let open = drifts(world);
-    for &drift in &open {
+    for &(drift, _) in &open {
         world.commit(world.now, codec::encode(&Command::Decide { drift, accept: true }));
     }
-    open.len().saturating_sub(drifts(world).len())
+    let left = drifts(world);
+    open.iter().filter(|one| one.1 != Some(EditUncertainty::Busy) && !left.contains(one)).count()
 }
 
 /// Counts the SKUs for which the hub asks, and returns their number.
