@@ -41,6 +41,14 @@ final class WritesTest extends PluginCase {
 		return 200;
 	}
 
+	public function test_a_moved_shop_logs_its_writes_and_reports_none(): void {
+		site()->options['home'] = 'https://new.example';
+		$this->boot();
+		wc_update_product_stock( $this->mug, 6, 'increase' );
+		$this->assertSame( array( 'person 10>16' ), $this->logged() );
+		$this->assertSame( array(), $this->reported() );
+	}
+
 	public function test_the_old_value_is_exact_beside_a_sale(): void {
 		$GLOBALS['wpdb']->racing_sale = 3;
 		$this->assertTrue( apply_filters( 'update_post_metadata', null, 18, '_stock', 20, '' ) );

@@ -51,9 +51,12 @@ add_action(
 			$reporter->register();
 			( new Checkout( $client, $reporter ) )->register();
 			( new Held_Edits() )->register();
+		}
+		if ( $client || Write_Log::is_on() ) {
 			( new Quick_Edit() )->register();
 		}
-		if ( $client && Write_Log::is_on() ) {
+		// A moved shop has no client until its pairing resumes. The node then reads the writes of that time.
+		if ( Write_Log::is_on() ) {
 			( new Stock() )->register();
 			( new Pushes() )->register();
 			add_action( 'rest_api_init', array( Write_Log::class, 'register_route' ) );
