@@ -49,6 +49,13 @@ final class WritesTest extends PluginCase {
 		$this->assertSame( array(), $this->reported() );
 	}
 
+	public function test_the_log_stays_bounded_without_a_node(): void {
+		wc_update_product_stock( $this->mug, 1, 'increase' );
+		$GLOBALS['wpdb']->insert_id = 100999;
+		wc_update_product_stock( $this->mug, 1, 'increase' );
+		$this->assertSame( array( 'person 11>12' ), $this->logged() );
+	}
+
 	public function test_the_old_value_is_exact_beside_a_sale(): void {
 		$GLOBALS['wpdb']->racing_sale = 3;
 		$this->assertTrue( apply_filters( 'update_post_metadata', null, 18, '_stock', 20, '' ) );

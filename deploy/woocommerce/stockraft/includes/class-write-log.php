@@ -25,6 +25,9 @@ final class Write_Log {
 	private const ROWS_MAX = 100000;
 	private const KEEP_MS  = 3 * 86400 * 1000;
 
+	/** The writes between two prunings. A site that no node answers has no other occasion. */
+	private const PRUNED_EVERY = 1000;
+
 	/** Keeps a mistyped quantity within its column. */
 	private const UNITS_MAX = 1e15;
 
@@ -82,6 +85,9 @@ final class Write_Log {
 		global $wpdb;
 		$whole = static fn ( float $units ): int => (int) floor( max( -self::UNITS_MAX, min( $units, self::UNITS_MAX ) ) );
 		$wpdb->query( $wpdb->prepare( "UPDATE {$wpdb->prefix}stockraft_writes SET old_units = %d, new_units = %d WHERE number = %d", $whole( $before ), $whole( $after ), $number ) );
+		if ( 0 === $number % self::PRUNED_EVERY ) {
+			self::maintain( true );
+		}
 	}
 
 	/** Returns true if the write with this token is complete. */
