@@ -67,7 +67,10 @@ pub(super) async fn check(
     if is_same_account && from == to {
         return Ok(false);
     }
-    let orders = shared_orders(admin, &channel).await?;
+    let orders = match requested.shop_moved {
+        Some(ShopMoved::No) => SharedOrders::Unknown,
+        _ => shared_orders(admin, &channel).await?,
+    };
     let answer = requested.shop_moved.filter(|moved| *moved != ShopMoved::Ask);
     let answer = answer.map(|moved| moved == ShopMoved::Yes);
     let decision = if is_same_account {
