@@ -15,7 +15,7 @@ fn count(said: &str, name: &str) -> u64 {
 fn every_invariant_holds_while_everything_fails() {
     let (mut faults, mut under_leases, mut stood_in, mut heaps) = (0, 0, 0, 0);
     let (mut feeds, mut ahead, mut late) = (0, 0, 0);
-    for seed in [4, 5, 6].map(seed) {
+    for seed in [4, 5, 6, 10].map(seed) {
         let (kept, said) = sim(&format!("--seed {seed} --hours 3 --events 300"));
         assert!(kept, "{said}");
         if has_fresh_seeds() {
