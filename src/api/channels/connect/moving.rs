@@ -23,7 +23,7 @@ use crate::{AdminApi, Problem};
 const COMPARED_MAX: usize = 5;
 /// The time after which the former address counts as silent.
 const FORMER_TIMEOUT: Duration = Duration::from_secs(20);
-const CONFIRM: &str = "Set shop_moved to yes if this is your live shop, or to no to start anew";
+const CONFIRM: &str = "Set shop_moved to yes if this is your live shop, or to no for a new shop";
 
 /// The channel's newest orders that the new address has.
 #[derive(Clone, Copy)]
@@ -99,7 +99,7 @@ pub(super) async fn check(
     Ok(is_moved)
 }
 
-/// Accepts a site that gives the shop's home page. The state keeps such a channel live, so it cannot start anew.
+/// Accepts a site that gives the shop's home page. The state keeps such a channel live, so it cannot count as a new shop.
 const fn check_alias(orders: SharedOrders, answer: Option<bool>) -> Result<(), &'static str> {
     match (orders, answer) {
         (_, Some(false)) => Err(
@@ -129,7 +129,7 @@ fn decide(
         }
         (_, FormerAddress::Serves, _) => Err(
             "the shop still runs at its former address, so this site may be a staging copy. Redirect the former address \
-             first, or set shop_moved to no to start anew"
+             first, or set shop_moved to no for a new shop"
                 .into(),
         ),
         (SharedOrders::All, FormerAddress::Forwards, _) | (_, _, Some(true)) => Ok(true),
