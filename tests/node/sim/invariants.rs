@@ -44,15 +44,15 @@ fn every_invariant_holds_while_everything_fails() {
     if has_fresh_seeds() {
         return;
     }
-    assert!(faults > 10, "{faults} nodes died");
-    assert!(stood_in > 2, "no channel was pushed to by another node than its home");
+    assert!(faults > 14, "{faults} nodes died");
+    assert!(stood_in > 3, "no channel was pushed to by another node than its home");
     assert!(under_leases > 0, "no node died while a worker had a lease");
-    assert!(feeds > 10, "{feeds} feeds");
+    assert!(feeds > 14, "{feeds} feeds");
     assert!(
-        ahead > 2 && late > 0,
+        ahead > 3 && late > 0,
         "{ahead} sales went ahead of a feed, {late} were set over by one"
     );
-    assert!(heaps > 4, "{heaps} topics with much in them were taken back");
+    assert!(heaps > 6, "{heaps} topics with much in them were taken back");
 }
 
 // A region that comes back has many segments on their way over a long distance. If a node dies, loses power or is cut
