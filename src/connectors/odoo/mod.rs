@@ -4,7 +4,8 @@
 //! | --- | --- |
 //! | `client`, `version` | calls to a database, and the differences between versions of Odoo |
 //! | `connect`, `rules` | check a database and find its settings; keep the automation rules that send webhooks |
-//! | `records` | reads the lists of sales, deliveries, moves, stock and kits |
+//! | `records` | reads the lists of sales, deliveries, moves and kits |
+//! | `stock` | reads the lists that describe stock |
 //! | `catalogue` | reads products |
 //! | `erp` | makes polls of these lists |
 //! | `deliveries` | makes and changes the deliveries of other channels' orders |
@@ -28,6 +29,7 @@ mod rules;
 mod settings;
 pub(crate) mod source;
 mod spec;
+mod stock;
 #[cfg(test)]
 mod tests;
 mod version;

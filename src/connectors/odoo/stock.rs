@@ -1,0 +1,109 @@
+//! Reads the lists that describe the stock of products.
+
+use std::collections::BTreeSet;
+
+use base::clock;
+use bytes::Bytes;
+use serde_json::{Value, json};
+
+use super::Odoo;
+use super::records::{id, named, records, since};
+use crate::api::ApiError;
+use crate::odoo::parser::MoveSettings;
+use crate::odoo::parser::stock::StockLists;
+
+/// The fields of an open `stock.move` that all versions have.
+const OPEN_MOVE: [&str; 10] = [
+    "product_id",
+    "product_uom_qty",
+    "product_qty",
+    "location_id",
+    "location_dest_id",
+    "move_dest_ids",
+    "sale_line_id",
+    "origin",
+    "reference",
+    "origin_returned_move_id",
+];
+
+impl Odoo {
+    /// Returns true if the database has the module Manufacturing, and with it kits.
+    pub(super) async fn has_kits(&self) -> Result<bool, ApiError> {
+        Ok(!self.fields("product.product", &["is_kits"]).await?.is_empty())
+    }
+
+    /// Those of some fields that a model has. Modules add fields.
+    async fn fields<'a>(&self, model: &str, names: &[&'a str]) -> Result<Vec<&'a str>, ApiError> {
+        let request = json!({ "allfields": names, "attributes": ["type"] });
+        let response = self.call(self.session().await?, model, "fields_get", &request).await?;
+        let fields: Value = serde_json::from_slice(&response.success()?).unwrap_or_default();
+        Ok(names.iter().copied().filter(|name| fields.get(name).is_some()).collect())
+    }
+
+    /// All records that are needed to parse the stock of some products. Inventory / User may read them all.
+    pub(super) async fn stock_lists(
+        &self,
+        settings: &MoveSettings,
+        products: Bytes,
+    ) -> Result<StockLists<Bytes>, ApiError> {
+        let quants = self.quants(settings, &products).await?;
+        let expired = self.expired(&quants).await?;
+        let domain = json!([
+            ["product_id", "in", named(&products, "id")?],
+            ["state", "in", ["waiting", "confirmed", "partially_available", "assigned"]],
+            "|",
+            ["location_id.usage", "in", ["internal", "supplier", "transit"]],
+            ["location_id", "in", settings.locations.keys().collect::<Vec<_>>()],
+        ]);
+        let version = self.session().await?.version;
+        let fields: Vec<&str> = OPEN_MOVE
+            .into_iter()
+            .chain([version.reserved_units()])
+            .chain(version.last_location())
+            .collect();
+        let request = json!({ "domain": domain, "fields": fields, "order": "id" });
+        let moves = self.search("stock.move", &request).await?;
+        Ok(StockLists { products, quants, expired, moves })
+    }
+
+    /// Those of some quants whose lots are past their removal date or their expiration date.
+    async fn expired(&self, quants: &[u8]) -> Result<Bytes, ApiError> {
+        let quants = records(quants)?;
+        let of_lots = quants.iter().filter(|quant| quant.get("lot_id").and_then(id).is_some());
+        let products: BTreeSet<u64> =
+            of_lots.filter_map(|value| id(value.get("product_id")?)).collect();
+        // The module Expiration Dates adds the fields. Older versions have only the first.
+        let dates = ["removal_date", "expiration_date"];
+        let dates = if products.is_empty() {
+            Vec::new()
+        } else {
+            self.fields("stock.quant", &dates).await?
+        };
+        if dates.is_empty() {
+            return Ok(Bytes::from_static(b"[]"));
+        }
+        let mut domain = vec![json!(["product_id", "in", products])];
+        domain.extend(dates.iter().skip(1).map(|_| json!("|")));
+        domain.extend(dates.iter().map(|date| json!([date, "<=", since(clock::now_ms())])));
+        self.search("stock.quant", &json!({ "domain": domain, "fields": ["id"] })).await
+    }
+
+    /// The whole stock of some products, as `stock.quant`s. Stock that is gone has no record.
+    pub(super) async fn quants(
+        &self,
+        settings: &MoveSettings,
+        products: &[u8],
+    ) -> Result<Bytes, ApiError> {
+        // The config may name locations for goods in transit or in production.
+        let named_ones: Vec<&u64> = settings.locations.keys().collect();
+        let request = json!({
+            "domain": [
+                ["product_id", "in", named(products, "id")?],
+                "|", ["location_id.usage", "=", "internal"], ["location_id", "in", named_ones],
+            ],
+            "fields": ["product_id", "location_id", "lot_id", "quantity", "reserved_quantity", "write_date"],
+            "order": "id",
+        });
+        self.search("stock.quant", &request).await
+    }
+}
