@@ -98,7 +98,9 @@ pub(crate) fn of_level(data: &Data, sku: &str, location: &str) -> Option<OffSale
 pub(crate) fn of_channel(state: &State, channel: &str) -> Vec<OffSaleUnits> {
     let mut seen = BTreeSet::new();
     let skus = state.waiting_units(channel).map(|waiting| waiting.listing.sku);
-    let first = skus.filter(|sku| seen.insert(sku.clone())).take(SKUS_MAX);
+    let holds = state.data().held_lines().filter(|(order, _)| order.channel == channel);
+    let held = holds.flat_map(|(_, hold)| &hold.units).map(|(id, _)| id.sku.clone());
+    let first = skus.chain(held).filter(|sku| seen.insert(sku.clone())).take(SKUS_MAX);
     first.flat_map(|sku| of_listings(state.data(), channel, &sku)).collect()
 }
 

@@ -68,7 +68,7 @@ impl Engine {
             .filter_map(|sibling_id| Some((sibling_id.clone(), self.order(sibling_id)?)));
         let mut sale: Vec<(OrderId, Order)> = others.collect();
         sale.push((order_id, stored_order));
-        if sale.iter().all(|(_, order)| order.open() == 0) {
+        if sale.iter().all(|(id, order)| order.open() == 0 && !self.data.has_held_lines(id)) {
             return Err("the order has no open units".into());
         }
         if *outcome != CloseAs::Booked {
@@ -77,6 +77,9 @@ impl Engine {
         let now = work.stamp.now;
         for (_, order) in &mut sale {
             order.close(*outcome, now)?;
+        }
+        for (id, _) in &sale {
+            self.close_held_lines(work, id, *outcome);
         }
         let Some((order_id, stored_order)) = sale.pop() else { return Ok(()) };
         for (order_id, other) in sale {

@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 use crate::listing::{Class, Listing, ListingId, PendingChange};
 use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
-use crate::order::{LineImage, OrderId};
+use crate::order::{CloseAs, LineImage, OrderId};
 use crate::{Millis, limits};
 
 pub use stored::sync::checkout::ChannelHold;
@@ -23,6 +23,11 @@ impl Data {
     /// The holds of lines that were added to paid orders.
     pub fn held_lines(&self) -> impl Iterator<Item = (&OrderId, &ChannelHold)> {
         self.held.iter().filter(|(_, hold)| hold.until == Millis::MAX)
+    }
+
+    /// Returns true if an order has added lines that are held.
+    pub(crate) fn has_held_lines(&self, key: &OrderId) -> bool {
+        self.held.get(key).is_some_and(|hold| hold.until == Millis::MAX)
     }
 }
 
@@ -98,6 +103,23 @@ impl Engine {
             hold.units.retain(|(id, _)| !is_meant(id));
             if !hold.units.is_empty() {
                 self.put_hold(work, key, hold);
+            }
+        }
+    }
+
+    /// Releases the added lines of an order that a person closes. Shipped ones need a count, because no movement recorded them.
+    pub(crate) fn close_held_lines(&mut self, work: &mut Work, key: &OrderId, outcome: CloseAs) {
+        if !self.data.has_held_lines(key) {
+            return;
+        }
+        if let Some(hold) = self.release_hold(work, key)
+            && outcome == CloseAs::Shipped
+        {
+            for (id, _) in &hold.units {
+                let listing = self.data.listing_at(id).unwrap_or_default();
+                for location in self.data.sources_at(id, &listing).to_vec() {
+                    self.request_count(work, &id.sku, &location);
+                }
             }
         }
     }

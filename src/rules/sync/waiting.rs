@@ -152,8 +152,8 @@ impl Engine {
     }
 
     /// Returns the units that went missing up to `through` to sale, by a person's decision. Without
-    /// a SKU, it takes up to [`LOOKED_AT_ONCE_MAX`] listings with waiting units, and a restore stops
-    /// waiting for the channel's orders.
+    /// a SKU, it takes up to [`LOOKED_AT_ONCE_MAX`] listings with waiting units and all held lines,
+    /// and a restore stops waiting for the channel's orders.
     pub fn release_waiting(
         &mut self,
         work: &mut Work,
@@ -171,7 +171,9 @@ impl Engine {
             let waiting = self.dues.waiting.of(channel).take(LOOKED_AT_ONCE_MAX);
             waiting.map(|(_, name)| ListingId::parse(channel, name)).collect()
         };
-        self.release_lines(work, through, |id| listings.contains(id));
+        self.release_lines(work, through, |id| {
+            id.channel() == channel && (sku.is_none() || listings.contains(id))
+        });
         for id in &listings {
             self.change_listing(id, |listing| listing.release_missing(through));
             self.resync_listing(work, id, Class::Return);

@@ -201,8 +201,10 @@ fn only_an_added_line_waits_for_its_deduction() {
         ("own", format!("{sold} | {added} | {saved}"), 6),
         ("own", format!("{sold} | {saved} | {added}"), 6),
         ("own", format!("{sold} | undeducted 1 v2 L2=MUG?1*3"), 10),
-        ("own", format!("whole 1 v1 L1=MUG?1*0 | {added}"), 6),
-        ("own", added.to_string(), 6),
+        ("own", format!("whole 1 v1 L1=MUG?1*0 | {added}"), 9),
+        ("own", added.to_string(), 9),
+        ("own", format!("{added} | {saved}"), 6),
+        ("own", "undeducted 1 v2 L2=MUG?1*3".to_string(), 7),
         ("untracked", format!("{sold} | {added}"), 6),
     ] {
         let node = play(&format!(
@@ -233,6 +235,25 @@ fn an_undeducted_line_is_off_sale_in_other_shops() {
             node.apply(state::Command::PushNow { channel: "a".into(), sku, release_through });
             assert_eq!(node.state.counts("a").held, left, "{next}");
         }
+    }
+}
+
+// The units of a deleted order stayed off sale for good.
+#[test]
+fn a_held_line_ends_with_its_order_or_a_release_of_its_shop() {
+    let story = "SHOPS; receipt MUG 10; deliver a 1 | product 1 v1 1=MUG,own; deliver b 2 | product 1 v1 1=MUG,own; \
+                 sync MUG; deliver a 3 | undeducted 1 v2 L1=MUG?1*1 L2=MUG?1*3";
+    for (outcome, needs_count) in [("cancelled", false), ("shipped", true)] {
+        let node = play(&format!("{story}; close a 1 {outcome}"));
+        let data = node.state.data();
+        assert_eq!(node.state.counts("a").held, 0);
+        assert_eq!(data.needs_count(&data.level("MUG", "main").unwrap()), needs_count);
+    }
+    let mut node = play(story);
+    for (shop, held) in [("b", 3), ("a", 0)] {
+        let release_through = Some(node.now);
+        node.apply(state::Command::PushNow { channel: shop.into(), sku: None, release_through });
+        assert_eq!(node.state.counts("a").held, held);
     }
 }
 

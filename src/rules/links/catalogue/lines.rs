@@ -16,7 +16,7 @@ use crate::command::Text;
 use crate::limits;
 use crate::links::names::{ItemId, is_number};
 use crate::machine::{Engine, Work};
-use crate::order::{LineImage, OrderId, OrderLine, OrderTraits};
+use crate::order::{LineImage, Order, OrderId, OrderLine, OrderTraits};
 
 use stored::links::catalogue::AwaitedName;
 
@@ -135,11 +135,11 @@ impl Engine {
         (all.len() > lines.len()).then_some(all)
     }
 
-    /// Holds the lines that were added to a recorded sale and are still [undeducted](OrderTraits::undeducted). Returns the
+    /// Holds the lines that were added to a sale and are still [undeducted](OrderTraits::undeducted). Returns the
     /// image's other lines, or `None` if no line waits. As a sale, their units would come off the listing by a push, and
     /// again by the shop.
     ///
-    /// An order's first lines and untracked listings do not wait, because the shop may never deduct them.
+    /// The shop may never deduct an untracked listing, or a new order without any deducted line, so these do not wait.
     pub(crate) fn hold_undeducted(
         &mut self,
         work: &mut Work,
@@ -151,8 +151,16 @@ impl Engine {
         if traits.undeducted.is_empty() {
             return None;
         }
-        let order = self.order(order_id)?;
-        if order.lines.values().all(|line| line.quantity == 0)
+        // No later image would end the hold of a finished order.
+        let summaries = &self.data.summaries;
+        let is_finished = version.saturating_add(limits::ORDER_KEEP_MS) < work.stamp.now
+            || summaries.closed_at(order_id).is_some()
+            || lines.iter().any(|line| summaries.line(order_id, &line.id).is_some());
+        let order = self.order(order_id).or_else(|| (!is_finished).then(Order::default))?;
+        let has_deducted_line = lines
+            .iter()
+            .any(|line| line.quantity > 0 && traits.undeducted.iter().all(|id| **id != *line.id));
+        if !has_deducted_line && order.lines.values().all(|line| line.quantity == 0)
             || traits.key.is_some_and(|key| order.is_other(key, traits.placed, lines))
         {
             return None;
