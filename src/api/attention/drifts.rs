@@ -57,7 +57,7 @@ fn code_of(data: &Data, key: &ListingKey, sku: &str) -> Code {
 }
 
 fn difference(data: &Data, key: &ListingKey, sku: &str, drift: &Drift) -> Condition {
-    let (shop, product, units) = (key.channel(), product(data, sku), drift.units);
+    let (shop, product, units) = (key.channel(), product(data, sku), drift.adjustment());
     let difference = format!("{} {}", units.abs(), if units > 0 { "more" } else { "fewer" });
     let details = details(data, key, sku, drift);
     let has_places =

@@ -103,7 +103,7 @@ pub(crate) fn details(data: &Data, key: &ListingKey, sku: &str, drift: &Drift) -
         id: drift.number.to_string(),
         channel: channel.into(),
         sku: sku.into(),
-        units: drift.units,
+        units: drift.adjustment(),
         since: rfc3339(drift.since),
         location: key.location().map(Into::into),
         cause: of_erp.or(cause.map(Into::into)),

@@ -72,8 +72,9 @@ impl Engine {
         let has = |location: &str| {
             if drift.units < 0 { self.data.available(sku, location) } else { i64::MAX }
         };
-        let parts = spread(channel_state.sources_of(&listing), drift.units.saturating_abs(), has)
-            .into_iter();
+        let parts =
+            spread(channel_state.sources_of(&listing), drift.adjustment().saturating_abs(), has)
+                .into_iter();
         let parts: Vec<(String, i64)> =
             parts.map(|(at, units)| (at.clone(), units * drift.units.signum())).collect();
         let again = self.repeated_units(id, &listing, &drift);

@@ -163,8 +163,9 @@ impl Engine {
         edit: Edit,
         stands: bool,
     ) {
-        let (size, was_withheld) = (edit.size(), self.data.withheld(&id.key, &id.sku));
-        let was_kept = self.data.kept(&id.key, &id.sku);
+        let (size, was_off_sale) = (edit.size(), self.data.withheld(&id.key, &id.sku));
+        let before = self.data.undecided(&id.key, &id.sku);
+        let (was_withheld, was_kept) = (before.withheld, before.kept);
         let kept_max = if stands && edit.marks.is_carried { LEVEL_MAX } else { was_kept };
         let kept_max = if self.before_0_5() { 0 } else { kept_max };
         let discrepancy = self.data.listing_at(id).map(|listing| listing.discrepancy);
@@ -178,7 +179,13 @@ impl Engine {
         // The units by which the shop goes on differing from the ledger.
         let adds = stands || was_withheld > 0 || was_kept > 0 && size < 0;
         let standing = was_kept - was_withheld + if adds { size } else { 0 };
+        // After the shop was set back, an edit finds the same unshown units again.
+        let unshown = match (edit.marks.unshown, before.standing()) {
+            (0, _) if retained != 0 => before.unshown,
+            (new, (_, old)) => old + new,
+        };
         let edits = DriftEdits {
+            unshown: if unshown.signum() == units.signum() { unshown } else { 0 },
             withheld: (-standing).min(-units).max(0),
             kept: standing.min(units).clamp(0, kept_max),
             last_units: size,
@@ -206,7 +213,7 @@ impl Engine {
                 listing.record_unaccounted(repeated, work.stamp.now);
             });
         }
-        self.record_withheld(work, id, was_withheld);
+        self.record_withheld(work, id, was_off_sale);
     }
 
     /// Ends the drifts that withhold or keep units of a level, if a person counted the level after the

@@ -48,6 +48,18 @@ pub struct DriftEdits {
     /// Surplus units that stay on sale in this listing only. `0 <= kept <= max(0, units)`.
     #[serde(with = "formats::since_5")]
     pub kept: i64,
+    /// Further units that the listing does not show, such as its safety stock. They have the sign of the drift.
+    #[serde(with = "formats::since_5")]
+    pub unshown: i64,
+}
+
+impl DriftEdits {
+    /// The units by which the shop goes on differing from the ledger, and the unshown units that go with them.
+    #[must_use]
+    pub const fn standing(self) -> (i64, i64) {
+        let units = self.kept - self.withheld;
+        (units, if units == 0 { 0 } else { self.unshown })
+    }
 }
 
 /// A decision on all drifts of a shop.
@@ -62,6 +74,12 @@ pub struct ShopDecision {
 }
 
 impl Drift {
+    /// The change of the stock on hand if the drift is accepted.
+    #[must_use]
+    pub const fn adjustment(&self) -> i64 {
+        self.units + self.edits.unshown
+    }
+
     /// Returns true if a later edit replaces the whole drift instead of adding to it.
     #[must_use]
     pub fn is_corrected_by(&self, edit: Edit) -> bool {

@@ -3,7 +3,6 @@
 //! Safety stock stays on top of the typed number: with a safety stock of 2, typing 20 for a
 //! sold-out product adds 22 units. A typed 0 leaves nothing for sale in any shop.
 
-use super::EditMode;
 use crate::limits::LEVEL_MAX;
 use crate::listing::{Edit, Listing, ListingId};
 use crate::machine::Engine;
@@ -62,7 +61,7 @@ impl Engine {
     /// The units that a new edit moves besides its own, because its listing does not show them.
     pub(super) fn unshown_units(&self, id: &ListingId, edit: Edit) -> i64 {
         let data = &self.data;
-        if self.before_0_5() || data.edit_mode(id.channel()) != EditMode::Accept {
+        if self.before_0_5() {
             return 0;
         }
         let Some(listing) = data.listing_at(id) else { return 0 };
@@ -73,9 +72,12 @@ impl Engine {
             .edits()
             .filter(|found| found.marks.unshown != 0)
             .fold(Edit::default(), Edit::and);
-        let (units, moved) = (earlier.size() + edit.size(), earlier.marks.unshown);
+        let (standing, unshown) = data.undecided(&id.key, &id.sku).standing();
+        let units = standing + earlier.size() + edit.size();
+        let moved = unshown + earlier.marks.unshown;
+        let Some(change) = data.safety_stock_change(id, &listing, units) else { return 0 };
         if edit.size() > 0 || edit.marks.typed != Some(0) {
-            return data.safety_stock_change(id, &listing, units).map_or(0, |all| all - moved);
+            return change - moved;
         }
         // Other available units stay, because their orders may be on their way.
         let available = data.available_in(&id.sku, data.sources_at(id, &listing)).max(0);

@@ -64,26 +64,33 @@ impl Data {
     /// The units that stay off sale everywhere until a person decides on the drift of a listing.
     #[must_use]
     pub fn withheld(&self, key: &ListingKey, sku: &str) -> i64 {
-        self.undecided(key, sku).map_or(0, |edits| edits.withheld)
+        let (units, unshown) = self.undecided(key, sku).standing();
+        (-units - unshown).max(0)
     }
 
     /// The typed units that only this listing offers until a person decides on its drift.
     #[must_use]
     pub fn kept(&self, key: &ListingKey, sku: &str) -> i64 {
-        self.undecided(key, sku).map_or(0, |edits| edits.kept)
+        let (units, unshown) = self.undecided(key, sku).standing();
+        (units + unshown).max(0)
     }
 
     /// Returns true if an edit waits for a decision, and was not set back.
     pub(super) fn has_standing_edit(&self, id: &ListingId) -> bool {
-        self.undecided(&id.key, &id.sku).is_some_and(|edits| edits.withheld > 0 || edits.kept > 0)
+        let edits = self.undecided(&id.key, &id.sku);
+        edits.withheld > 0 || edits.kept > 0
     }
 
-    fn undecided(&self, key: &ListingKey, sku: &str) -> Option<DriftEdits> {
+    /// The edits that wait for a decision. A channel that overwrites edits has none.
+    pub(super) fn undecided(&self, key: &ListingKey, sku: &str) -> DriftEdits {
         let drifts = &self.drifts.by_listing;
         if drifts.entries().is_empty() || self.edit_mode(key.channel()) == EditMode::Overwrite {
-            return None;
+            return DriftEdits::default();
         }
-        drifts.get(&ListingId { key: key.clone(), sku: sku.into() }).map(|drift| drift.edits)
+        drifts
+            .get(&ListingId { key: key.clone(), sku: sku.into() })
+            .map(|drift| drift.edits)
+            .unwrap_or_default()
     }
 }
 
@@ -280,8 +287,7 @@ impl Engine {
         edit = edit.doubted(is_doubled.then_some(EditUncertainty::DeductedTwice));
         if self.logs_writes(channel) {
             edit = self.match_with_log(id, edit);
-        } else if !self.before_0_5() && mode == EditMode::Accept && edit.marks.unshown == 0 {
-            // A drift cannot hold unshown units, which a typed 0 must take off sale.
+        } else if !self.before_0_5() && mode == EditMode::Accept {
             edit = edit.doubted(edit.is_estimated().then_some(EditUncertainty::Busy));
         }
         let evaluated =

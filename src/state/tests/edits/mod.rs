@@ -551,6 +551,29 @@ fn safety_stock_stays_on_top_of_any_typed_number_but_zero() {
     }
 }
 
+// The shop fell below the typed number, and a typed 0 left the safety stock for sale elsewhere.
+#[test]
+fn a_question_includes_the_safety_stock() {
+    for (mode, sold, meanwhile) in [(Ask, 0, 0), (Accept, 2, 18)] {
+        let mut shops = Shops::new(mode);
+        let buffered = policy(Mode::Shared, &[("a", 1), ("b", 1)], &[("a", 2)]);
+        shops.node.apply(common::put_policies(vec![buffered]));
+        shops.rest();
+        shops.edit(0, 0);
+        assert_eq!(shops.shown(), [0; 2]);
+        shops.decide(true);
+        shops.assert(0, &[]);
+        shops.set(0, 20);
+        if sold > 0 {
+            shops.sell(0, sold);
+        }
+        shops.rest();
+        assert_eq!(shops.shown(), [meanwhile, 0]);
+        shops.decide(true);
+        assert_eq!((shops.available(), shops.shown()), (22 - sold, [20 - sold, 22 - sold]));
+    }
+}
+
 // The held units would return to sale when their buyer leaves.
 #[test]
 fn a_typed_zero_includes_the_holds_of_other_shops() {
