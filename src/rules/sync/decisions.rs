@@ -124,6 +124,7 @@ impl Engine {
             return;
         }
         self.keep_edit(work, id.channel(), first);
+        self.trace_accepted_drift(id, drift, work.stamp.index);
         self.mark_recorded(id, drift.units, drift.edits.typed);
     }
 

@@ -7,9 +7,12 @@
 use super::EditMode;
 use crate::Millis;
 use crate::command::{ListingSpec, StockWrite, WriteOrigin};
-use crate::limits::{DAY_MS, ECHO_WITHIN_MS, QUANTITY_MAX, SETTING_KEEP_MS};
-use crate::listing::{Edit, EditUncertainty, Listing, ListingId, Trace};
+use crate::limits::{
+    DAY_MS, ECHO_WITHIN_MS, QUANTITY_MAX, SAME_DELIVERY_WITHIN_MS, SETTING_KEEP_MS,
+};
+use crate::listing::{AcceptedEdit, Edit, EditUncertainty, Listing, ListingId, Trace};
 use crate::machine::{Engine, Work};
+use crate::sync::drift::Drift;
 
 /// The plugin deletes writes of this age from its log.
 const LOG_KEEP_MS: Millis = 3 * DAY_MS;
@@ -30,6 +33,17 @@ fn has_waiting_write(listing: &Listing, now: Millis) -> bool {
         matches!(trace, Trace::Written { .. })
             && (listing.known_at() <= at || edits.any(|found| found.since <= at + SETTING_KEEP_MS))
     })
+}
+
+/// Returns true if the ledger may have a write of the time `at` from a reading.
+fn may_be_recorded(listing: &Listing, at: Millis, polled_through: Millis, now: Millis) -> bool {
+    if at + SAME_DELIVERY_WITHIN_MS <= now && at < polled_through {
+        // Polls went on without the log, and the trace of that reading may have expired.
+        return true;
+    }
+    listing.discrepancy.traces().recent(now).any(
+        |(trace, _)| matches!(trace, Trace::Accepted(edit) if !edit.is_exact && at <= edit.found_at),
+    )
 }
 
 impl Engine {
@@ -73,6 +87,20 @@ impl Engine {
         !self.before_0_5() && protection.is_active && protection.plugin().is_some()
     }
 
+    /// Remembers an accepted drift, so that a late report of its writes does not count again.
+    pub(crate) fn trace_accepted_drift(&mut self, id: &ListingId, drift: &Drift, change: u64) {
+        let listing = self.data.listing_at(id).unwrap_or_default();
+        if self.logs_writes(id.channel())
+            && self.data.edit_mode(id.channel()) == EditMode::Accept
+            && self.data.sources_at(id, &listing).len() == 1
+            && self.data.kits.components(&id.sku).is_none()
+            && let Some(found_at) = drift.edits.found_at
+        {
+            let edit = AcceptedEdit { change, units: drift.units, found_at, is_exact: false };
+            self.trace(id, Trace::Accepted(edit));
+        }
+    }
+
     /// Matches an edit that readings found with the logged writes, and doubts it if they do not cover it.
     pub(super) fn match_with_log(&mut self, id: &ListingId, edit: Edit) -> Edit {
         let (size, now) = (edit.size(), self.data.now);
@@ -81,7 +109,7 @@ impl Engine {
         edit.doubted((covered != Some(size.abs())).then_some(EditUncertainty::Unlogged))
     }
 
-    /// Returns true if a listing accepts edits, its log is complete, and no count includes a write of this time.
+    /// Returns true if a listing accepts edits, its log is complete, and no count or edit includes a write of this time.
     fn follows_writes(&self, id: &ListingId, listing: &Listing, at: Millis) -> bool {
         let data = &self.data;
         let Some(channel) = data.channels.get(id.channel()) else { return false };
@@ -90,6 +118,7 @@ impl Engine {
         let has_gap = (1..data.now.saturating_sub(LOG_KEEP_MS)).contains(&channel.polled_through);
         channel.definition.edit_mode() == EditMode::Accept
             && !has_gap
+            && !may_be_recorded(listing, at, channel.polled_through, data.now)
             && channel.definition.receives_pushes()
             && channel.leaving.is_none()
             && channel.since <= at

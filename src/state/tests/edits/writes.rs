@@ -66,7 +66,7 @@ fn a_write_for_an_order_is_no_edit() {
 }
 
 #[test]
-fn a_late_report_replaces_the_edit_that_a_reading_found() {
+fn a_late_report_of_an_accepted_reading_counts_once() {
     for typed in [4, 30] {
         let mut shops = Shops::new(Accept);
         let write = shops.log_write(0, typed, Person);
@@ -212,4 +212,21 @@ fn an_app_that_restores_a_number_each_night_creates_no_stock() {
         shops.node.now += DAY_MS;
     }
     shops.assert_kept(14, 11, &[(3, Some(EditUncertainty::Repeated))]);
+}
+
+// Polls go on while the log cannot be read, so its writes can arrive after the decision.
+#[test]
+fn a_late_report_of_an_accepted_drift_counts_once() {
+    for (typed, delay) in [(4, 0), (30, 0), (30, DAY_MS)] {
+        let mut shops = Shops::paired();
+        let write = shops.log_write(0, typed, Person);
+        shops.orders[0].clear();
+        shops.edit(0, typed);
+        assert_eq!(shops.drifts(), [(typed - 10, Some(EditUncertainty::Unlogged))]);
+        shops.decide(true);
+        shops.node.now += delay;
+        shops.deliver(0, vec![write]);
+        shops.rest();
+        shops.assert(typed, &[]);
+    }
 }
