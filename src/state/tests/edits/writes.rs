@@ -230,3 +230,18 @@ fn a_late_report_of_an_accepted_drift_counts_once() {
         shops.assert(typed, &[]);
     }
 }
+
+// The sold unit passed for a skipped restock, and came off a second time until the next poll.
+#[test]
+fn a_sale_right_after_an_increase_lowers_the_shops_once() {
+    let mut shops = Shops::paired();
+    shops.write(0, 30, Person);
+    shops.sell(0, 1);
+    shops.sync();
+    let reports = std::mem::take(&mut shops.orders[0]);
+    shops.deliver(0, reports);
+    shops.sync();
+    shops.assert(29, &[]);
+    shops.rest();
+    shops.assert(29, &[]);
+}

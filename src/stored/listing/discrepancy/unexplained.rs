@@ -188,6 +188,13 @@ impl Unexplained {
         self.add_missing(units, now, limits::LISTED_WITHIN_MS, DifferenceOrigin::SkippedRestock);
     }
 
+    /// Explains restocked units that readings lacked before `now` by `sold` units, which those readings included.
+    pub fn explain_missed_restock(&mut self, sold: i64, now: Millis) {
+        self.end_wait(Evidence::Order, sold, |found| {
+            found.origin == DifferenceOrigin::SkippedRestock && found.since < now
+        });
+    }
+
     /// Adds units that a push took off sale, and that an unpaid order may hold nevertheless.
     pub fn add_uncertain_lowering(&mut self, units: i64, now: Millis) {
         self.add_missing(units, now, limits::SETTING_KEEP_MS, DifferenceOrigin::UnpaidOrder);
