@@ -11,13 +11,17 @@
 //!
 //! | module | job |
 //! | --- | --- |
-//! | `uncertainty` | finds the reasons to ask a person |
+//! | `rule` | accepts an edit of a quiet listing, and asks about any other |
+//! | `uncertainty` | detects the exceptions to that rule |
 //! | `level` | derives the stock level from a typed quantity |
 //! | `recording` | records edits as changes, and takes them back for late orders and receipts |
 //! | `writes` | records the edits that a shop reports with their author, without a reading |
+//! | `legacy` | the rule of release 0.4, for replay |
 
+mod legacy;
 mod level;
 pub(crate) mod recording;
+mod rule;
 mod uncertainty;
 mod writes;
 
@@ -267,58 +271,14 @@ impl Engine {
         }
     }
 
-    /// Records an edit, or lists it for a person.
-    pub(super) fn evaluate_edit(
-        &mut self,
-        work: &mut Work,
-        id: &ListingId,
-        listing: &Listing,
-        mut edit: Edit,
-    ) {
-        let (now, channel) = (work.stamp.now, id.channel());
-        let mode = if listing.discrepancy.is_uncounted() {
-            EditMode::Overwrite
-        } else {
-            self.data.edit_mode(channel)
-        };
-        if mode == EditMode::Overwrite {
-            return self.add_edit_to_drift(work, id, edit, false);
-        }
-        edit = edit.doubted(self.uncertainty_of(id, listing, edit));
-        let has_twin = self.merge_twins(id, edit);
-        // An order has explained the twin, so this number is a copy of that sale.
-        let is_copy = edit.marks.has_twin && !has_twin;
-        edit = edit.doubted(is_copy.then_some(EditUncertainty::Repeated));
-        let is_doubled = uncertainty::repeats_sale(listing, edit, now);
-        edit = edit.doubted(is_doubled.then_some(EditUncertainty::DeductedTwice));
-        if self.logs_writes(channel) {
-            edit = self.match_with_log(id, edit);
-        } else if !self.before_0_5() && mode == EditMode::Accept {
-            edit = edit.doubted(edit.is_estimated().then_some(EditUncertainty::Busy));
-        }
+    /// Requests a count if a push may have overwritten an order around an edit.
+    fn check_size(&mut self, work: &mut Work, id: &ListingId, edit: Edit) {
+        let now = work.stamp.now;
         let evaluated =
             |listing: &mut Listing| listing.record_evaluated(edit.marks.masked, edit.found_at, now);
         if self.change_listing(id, evaluated) == Some(true) || edit.marks.is_inexact {
             self.mark_size_uncertain(work, id, edit.found_at);
         }
-        let is_accepted = mode == EditMode::Accept && edit.marks.uncertainty.is_none();
-        if is_accepted && self.accept_edit(work, id, edit) {
-            return;
-        }
-        let is_large =
-            edit.size() <= -DRIFT_MIN || edit.marks.typed.is_some_and(|typed| typed <= 0);
-        let is_typed = if edit.size() > 0 {
-            edit.marks.is_carried
-        } else {
-            edit.marks.uncertainty != Some(EditUncertainty::Repeated)
-        };
-        let stands = is_large || is_typed && self.may_stand(id, listing, edit);
-        // A program that empties one shop must not close the others.
-        let channel = self.data.channels.get(channel);
-        let is_emptied = channel.is_some_and(|channel| {
-            channel.second_writer.fell_within(channel.order_timeout_ms(), now)
-        });
-        self.add_edit_to_drift(work, id, edit, stands && !is_emptied);
     }
 
     /// Lets an edit stand for its twins, including those found later. Returns true if one was waiting.

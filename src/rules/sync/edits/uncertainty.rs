@@ -8,28 +8,13 @@ use crate::Millis;
 use crate::channel::Channel;
 use crate::command::WriteOrigin;
 use crate::ledger::MovementKind;
-use crate::limits::{
-    EQUAL_RAISES_MAX, FALLS_TOGETHER_MIN, MINUTE_MS, SECOND_MS, UNREPORTED_TOGETHER_MIN,
-};
+use crate::limits::{EQUAL_RAISES_MAX, FALLS_TOGETHER_MIN, MINUTE_MS, UNREPORTED_TOGETHER_MIN};
 use crate::listing::{Edit, EditUncertainty, Listing, ListingId, Trace, UNKNOWN_UNITS_MAX};
 use crate::machine::Engine;
 use crate::machine::data::Data;
 use crate::stock::booking::NewMovement;
 
 pub use stored::sync::edits::RecentEdits;
-
-/// A second deduction of an order is found within this time of the order.
-const DEDUCTED_TWICE_WITHIN_MS: Millis = 5 * SECOND_MS;
-
-/// Returns true if a decrease has the size of a sale, and was found at about its time.
-pub(super) fn repeats_sale(listing: &Listing, edit: Edit, now: Millis) -> bool {
-    listing.discrepancy.traces().recent(now).any(|(trace, arrived)| {
-        let Trace::Sold { units, at } = trace else { return false };
-        units == -edit.size()
-            && at <= edit.found_at + DEDUCTED_TWICE_WITHIN_MS
-            && edit.found_at <= arrived + DEDUCTED_TWICE_WITHIN_MS
-    })
-}
 
 /// The reason to think that the channel itself changed a listing by `units`.
 fn channel_cause(channel: &Channel, listing: &Listing, units: i64) -> Option<EditUncertainty> {
@@ -126,6 +111,14 @@ impl Engine {
             && !edit.is_implausible()
             && channel_cause(channel, listing, edit.size()).is_none()
             && (edit.size() < 0 || !self.data.takes_split_stock(&id.sku))
+    }
+
+    /// Returns true if a program has just emptied a shop. That must not close the other shops.
+    pub(super) fn is_emptied(&self, channel: &str, now: Millis) -> bool {
+        let channel = self.data.channels.get(channel);
+        channel.is_some_and(|channel| {
+            channel.second_writer.fell_within(channel.order_timeout_ms(), now)
+        })
     }
 
     /// Remembers a sale in a shop whose plugins can deduct it a second time.

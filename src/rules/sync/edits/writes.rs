@@ -101,12 +101,12 @@ impl Engine {
         }
     }
 
-    /// Matches an edit that readings found with the logged writes, and doubts it if they do not cover it.
-    pub(super) fn match_with_log(&mut self, id: &ListingId, edit: Edit) -> Edit {
+    /// Uses up logged writes for an edit that readings found. Returns false if they do not cover it.
+    pub(super) fn match_with_log(&mut self, id: &ListingId, edit: Edit) -> bool {
         let (size, now) = (edit.size(), self.data.now);
         let covered = self
             .change_listing(id, |listing| listing.discrepancy.traces_mut().take_written(size, now));
-        edit.doubted((covered != Some(size.abs())).then_some(EditUncertainty::Unlogged))
+        covered == Some(size.abs())
     }
 
     /// Returns true if a listing accepts edits, its log is complete, and no count or edit includes a write of this time.

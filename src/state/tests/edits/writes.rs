@@ -245,3 +245,14 @@ fn a_sale_right_after_an_increase_lowers_the_shops_once() {
     shops.rest();
     shops.assert(29, &[]);
 }
+
+// The log only bounds the size that readings have estimated.
+#[test]
+fn an_apps_write_among_sales_is_asked_about() {
+    let mut shops = Shops::paired();
+    shops.sell(0, 2);
+    shops.write(0, 28, App);
+    shops.rest();
+    assert_eq!(shops.drifts(), [(20, Some(EditUncertainty::Busy))]);
+    assert_eq!((shops.available(), shops.shown()), (8, [28, 8]));
+}
