@@ -97,6 +97,7 @@ impl Engine {
         for sku in &changed {
             self.cover_committed(work, sku);
             self.trim_mirrors(work, sku);
+            self.fit_blocked(work, sku);
             self.trim_unfound(work, sku);
             self.take_first_counts(work, sku);
         }

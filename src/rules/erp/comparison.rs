@@ -1,4 +1,4 @@
-//! Compares the stock on hand in an ERP with the ledger's.
+//! Compares the stock on hand in an ERP with the ledger's, unless the ERP is the [master](super::master).
 //!
 //! A poll reports the ERP's movements first and its quantities last. A movement in between is in the quantity and not
 //! in the ledger yet. So only a difference that two polls find counts:
@@ -76,6 +76,7 @@ impl Engine {
                         != (row.units.floor(), row.units - level.exact_on_hand())
                         || compared.units != row.units.floor().saturating_sub(level.on_hand)
                         || compared.counted.is_some()
+                        || compared.followed.is_some()
                         || compared.rounding_error(channel_state).is_some()
                         || compared.has_lasted(began)
                         || compared.is_overruled(&channel_state.erp)
@@ -105,6 +106,7 @@ impl Engine {
                 .iter()
                 .any(|ListingId { key, .. }| key.channel() == channel);
         let erp = channel_state.erp;
+        self.comparison(channel, &sku, location, |compared| compared.followed = None);
         if self.comparison(channel, &sku, location, |compared| compared.is_overruled(&erp)) {
             self.end_dispute(work, &sku, location);
         }
@@ -173,6 +175,10 @@ impl Engine {
         self.comparison(channel, sku, location, |compared| {
             (compared.counted, compared.since) = (compared.counted.max(Some(at.min(now))), now);
         });
+        if self.data.master_of(sku, location).is_some() {
+            // The node reads the stock of each product that has moved.
+            return self.record_master_move((sku, location));
+        }
         self.request_poll(channel, now);
     }
 
@@ -212,6 +218,7 @@ impl Engine {
         };
         if self.is_move_recorded(channel, id).is_none()
             && self.data.is_comparable(channel, listing, &sku)
+            && !self.sets_levels(channel)
         {
             self.record_reported_move(work, channel, id, true);
             self.comparison(channel, &sku, location, |compared| {
@@ -296,7 +303,7 @@ impl Engine {
     }
 
     /// Returns true if an ERP's count includes all movements from before its time.
-    fn is_count_timed(&self, channel: &str) -> bool {
+    pub(super) fn is_count_timed(&self, channel: &str) -> bool {
         if self.before_0_4() {
             return false;
         }
@@ -307,7 +314,7 @@ impl Engine {
     pub(crate) fn end_dispute(&mut self, work: &mut Work, sku: &str, location: &str) {
         let Level { compared, erp, .. } = self.data.level(sku, location).unwrap_or_default();
         let Some(channel) = compared
-            .filter(|comparison| comparison.is_disputed)
+            .filter(|comparison| comparison.is_disputed && comparison.followed.is_none())
             .map(|comparison| comparison.channel)
         else {
             return;

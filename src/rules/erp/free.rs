@@ -13,7 +13,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::OnHand;
+use super::{FreeStock, OnHand};
 use crate::channel::connections::Stage;
 use crate::ledger::{Comparison, ErpLevel, MovementKind};
 use crate::machine::{Engine, Work};
@@ -27,6 +27,9 @@ impl Engine {
     /// Returns true if a row of a poll can change the ledger. A node leaves the other rows out of the log.
     #[must_use]
     pub fn is_stock_news(&self, channel: &str, row: &OnHand, began: Millis) -> bool {
+        if self.sets_levels(channel) {
+            return self.is_master_news(channel, row, began);
+        }
         self.compared_sku(channel, row, began).is_some()
             || self.next_erp_level(channel, row, began).is_some()
     }
@@ -58,11 +61,7 @@ impl Engine {
             // Goods arrived during the poll. Their pre-orders stay covered until the next poll books the receipt.
             free.incoming.clone_from(&last.free.incoming);
         }
-        for moves in [&mut free.reservations, &mut free.incoming] {
-            moves.retain(|one| {
-                one.units > 0 && self.is_move_recorded(channel, &one.id) != Some(true)
-            });
-        }
+        self.drop_recorded_moves(channel, &mut free);
         // The ledger's surplus is for sale if it is pushed, if a person said that it is right, or until the opening count.
         let is_doubted = compared.is_some_and(|compared| compared.is_disputed)
             && data.connections.stage(channel) == Stage::Done;
@@ -92,8 +91,17 @@ impl Engine {
         (!level.follows(next.as_ref())).then_some((sku, next))
     }
 
+    /// Removes the planned movements that were made after a reading.
+    pub(super) fn drop_recorded_moves(&self, channel: &str, free: &mut FreeStock) {
+        for moves in [&mut free.reservations, &mut free.promised, &mut free.incoming] {
+            moves.retain(|one| {
+                one.units > 0 && self.is_move_recorded(channel, &one.id) != Some(true)
+            });
+        }
+    }
+
     /// The amount that those sales commit which an ERP has too.
-    fn committed_with_erp(&self, sku: &str, location: &str) -> Amount {
+    pub(super) fn committed_with_erp(&self, sku: &str, location: &str) -> Amount {
         let is_in_erp = |order: Order| {
             order.erp.is_some()
                 || order.same_sale.iter().any(|sibling| self.data.shows_on_hand(&sibling.channel))
@@ -117,7 +125,7 @@ impl Engine {
     }
 
     /// Books the difference to a level's new part, and stores that.
-    fn put_erp_level(
+    pub(super) fn put_erp_level(
         &mut self,
         work: &mut Work,
         channel: &str,
@@ -140,7 +148,7 @@ impl Engine {
     }
 
     /// Books the difference to the blocked units of a level's new part, and stores that.
-    fn block(
+    pub(super) fn block(
         &mut self,
         work: &mut Work,
         channel: &str,
@@ -187,16 +195,19 @@ impl Engine {
             return self.block(work, &channel, (sku, location), Some(next));
         }
         let mut ended = 0;
-        if let Some(reservation) = next.free.reservations.iter_mut().find(|one| one.id == id) {
-            ended = reservation.units.min(left);
-            reservation.units -= ended;
+        for moves in [&mut next.free.reservations, &mut next.free.promised] {
+            if let Some(planned) = moves.iter_mut().find(|one| one.id == id) {
+                let units = planned.units.min(left - ended);
+                planned.units -= units;
+                ended += units;
+            }
         }
         // Blocked units may have left otherwise, as when an expired lot is scrapped. They are no shortfall.
         let released =
             (-level.exact_available()).min(left.into()).max(ended.into()).min(next.blocked);
         (next.blocked, next.excess) =
             (next.blocked - released, (next.excess - released).positive());
-        if released > ended {
+        if released > ended && level.followed().is_none() {
             self.request_poll(&channel, work.stamp.now);
         }
         self.block(work, &channel, (sku, location), Some(next));

@@ -2,7 +2,9 @@
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | `comparison` | compares the ERP's stock on hand with the ledger's, and takes its counts |
+//! | `master` | sets levels to the stock of an ERP that gets no pushes |
+//! | `pending` | the shipments that such an ERP has not booked yet |
+//! | `comparison` | compares the stock of any other ERP with the ledger's, and takes its counts |
 //! | `free` | takes units off sale that the ERP does not call free, and announces its purchase orders |
 //! | `order` | what an ERP says about an order besides its lines: its shipments, and whose copy it is |
 //! | `delivery` | the deliveries that orders of other channels need in the ERP |
@@ -13,8 +15,10 @@ mod comparison;
 mod database;
 mod delivery;
 mod free;
+mod master;
 mod one_sided;
 mod order;
+mod pending;
 
 pub use crate::ledger::{ErpLevel, FreeStock, OpenMove, OrderedAmount};
 pub use comparison::DifferenceCause;
@@ -22,6 +26,7 @@ pub use database::ErpDatabase;
 pub use free::BlockReason;
 pub use one_sided::{OneSided, OneSidedUnits};
 pub use stored::erp::ErpChannel;
+pub use stored::erp::master::Followed;
 pub use types::erp::{
     DatabaseEvent, DatabaseStage, DeliveryLine, DeliveryReport, ErpFact, ErpImage, ErpOrder,
     ErpOrigin, LineLocation, LineRemainders, OnHand, OrderDelivery, OrderMove, RecordMark,

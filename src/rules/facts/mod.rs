@@ -313,6 +313,10 @@ impl Engine {
             }
             ErpFact::OnHand { began, rows } => {
                 for row in rows {
+                    if self.sets_levels(cause.channel) {
+                        self.follow_master(work, cause.channel, row, *began);
+                        continue;
+                    }
                     self.compare(work, cause.channel, row, *began);
                     self.follow_free(work, cause.channel, row, *began);
                 }

@@ -118,6 +118,7 @@ impl Engine {
         }
         // Note the change on the affected listings, update the ERP's reservations, and mark the id as recorded.
         self.observe(&movement);
+        self.record_for_master(&movement);
         self.follow_reserved(work, &moved.id, &movement);
         self.record_reported_move(work, cause.channel, &moved.id, true);
         Ok(())

@@ -290,7 +290,11 @@ impl Engine {
                     None => sum.keep_older_count(&level),
                     Some(sides) => sum.put_counts(merged_counts(sides, &level, &own)),
                 }
-                sum.compared = sum.compared.take().or(level.compared);
+                match (&mut sum.compared, level.compared) {
+                    (Some(compared), Some(more)) => compared.add_followed(&more),
+                    (compared @ None, more) => *compared = more,
+                    (Some(_), None) => {}
+                }
                 match (&mut sum.erp, level.erp) {
                     (Some(erp), Some(more)) => erp.add(&more),
                     (erp @ None, more) => *erp = more,

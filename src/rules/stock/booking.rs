@@ -116,6 +116,7 @@ impl<'a> NewMovement<'a> {
             && let Some(compared) = level.compared.as_mut()
             && self.channel != Some(&compared.channel)
             && !self.is_sale_in_erp
+            && compared.followed.is_none()
         {
             compared.record_other(self.occurred.unwrap_or(now), change);
         }
@@ -349,6 +350,9 @@ impl Engine {
     pub(crate) fn observe(&mut self, movement: &NewMovement<'_>) {
         self.record_on_hand(movement);
         self.record_on_sale(movement);
+        if !movement.is_reported {
+            self.record_for_master(movement);
+        }
     }
 
     /// Notes stock that came, left or was counted, whoever reported it. A channel that shows the stock on hand may have

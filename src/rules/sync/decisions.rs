@@ -48,7 +48,10 @@ impl Engine {
 
     fn decide_on(&mut self, work: &mut Work, id: &ListingId, drift: Drift, accept: bool) -> Reply {
         if let Some(location) = id.key.location() {
-            if accept {
+            if self.data.master_of(&id.sku, location).is_some() {
+                self.decide_followed(work, id, accept);
+                return Reply::Done;
+            } else if accept {
                 self.record_count(id.channel(), &id.sku, location, work.stamp.now);
             } else {
                 self.end_dispute(work, &id.sku, location);

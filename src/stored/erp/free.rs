@@ -16,7 +16,7 @@ use crate::limits::LEVEL_MAX;
 /// The reason for blocked units.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BlockReason<'a> {
-    /// They are reserved for this document.
+    /// They are reserved for this document, or promised to it.
     Reserved(&'a str),
     /// Their lots are expired.
     Expired,
@@ -32,7 +32,8 @@ impl ErpLevel {
     /// Units that are blocked for an unknown reason.
     #[must_use]
     pub fn unexplained(&self) -> i64 {
-        (self.blocked - self.free.taken() - self.free.archived).floor().max(0)
+        let explained = self.free.taken() + self.free.archived + self.free.promised_units();
+        (self.blocked - explained).floor().max(0)
     }
 
     /// Adds the level of a SKU that is merged into this one.
@@ -53,12 +54,12 @@ impl Level {
     #[must_use]
     pub fn block_reasons(&self) -> Vec<(BlockReason<'_>, i64)> {
         let Some(erp) = self.erp.as_deref() else { return Vec::new() };
-        let FreeStock { reservations, expired, archived, .. } = &erp.free;
-        let reserved = reservations
-            .iter()
-            .map(|open_move| (BlockReason::Reserved(&open_move.reference), open_move.units));
+        let FreeStock { reservations, promised, expired, archived, .. } = &erp.free;
+        let [reserved, promised] = [reservations, promised].map(|moves| {
+            moves.iter().map(|one| (BlockReason::Reserved(&one.reference), one.units))
+        });
+        let reserved = reserved.chain([(BlockReason::Expired, expired.floor())]).chain(promised);
         let others = [
-            (BlockReason::Expired, expired.floor()),
             (BlockReason::Archived, (erp.blocked - erp.free.taken()).min(*archived).floor()),
             (BlockReason::Unexplained, erp.unexplained()),
             (BlockReason::Other, i64::MAX),

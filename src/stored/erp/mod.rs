@@ -7,6 +7,7 @@
 pub mod comparison;
 pub mod database;
 pub mod free;
+pub mod master;
 pub mod one_sided;
 pub mod order;
 

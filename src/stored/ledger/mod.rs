@@ -15,6 +15,7 @@ use core::ops::{Deref, DerefMut};
 
 use serde::{Deserialize, Serialize};
 
+use crate::erp::master::Followed;
 use crate::limits::{INCOMING_REFERENCES_MAX, LEVEL_MAX};
 use crate::{Amount, Id, Millis, PackedMap, Stamp};
 
@@ -242,6 +243,9 @@ pub struct Comparison {
     /// The lowest and the highest difference that the rounding of the ERP's movements explains, since both last agreed.
     #[serde(with = "formats::since_4")]
     pub rounded: Option<[Amount; 2]>,
+    /// Set if the ERP is the level's master.
+    #[serde(with = "formats::since_5")]
+    pub followed: Option<Followed>,
 }
 
 /// Units that came or left (below zero) without a report of the ERP.

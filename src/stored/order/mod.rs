@@ -43,6 +43,7 @@ use types::order::{
     History, LineImage, OrderStatus, OrderTraits, OriginalNumber, Removal, UNKNOWN_UNITS_MAX,
 };
 
+use crate::erp::master::PendingShipment;
 use crate::erp::one_sided::OneSidedUnits;
 use crate::limits::LATE_MS;
 use crate::order::dating::DatedUnits;
@@ -129,6 +130,9 @@ pub struct Order {
     /// Set on one order of a sale if its shop and an ERP disagree: see [`Order::one_sided`].
     #[serde(with = "formats::since_4")]
     pub unmatched: Option<OneSidedUnits>,
+    /// Set on one order of a sale whose shipments the master of their stock has not booked.
+    #[serde(with = "formats::since_5")]
+    pub pending_shipments: Vec<PendingShipment>,
 }
 
 /// One line, merged.

@@ -40,6 +40,12 @@ pub struct FreeStock {
     pub ordered: Option<OrderedAmount>,
     /// Receipts that it expects.
     pub incoming: Vec<OpenMove>,
+    /// Confirmed demand without an order that has not reserved its units. It may exceed the stock.
+    #[serde(with = "formats::since_5")]
+    pub promised: Vec<OpenMove>,
+    /// True if the product's movements may have changed during the reading.
+    #[serde(with = "formats::since_5")]
+    pub is_changing: bool,
 }
 
 /// The stock that the open orders of an ERP take.
@@ -80,22 +86,32 @@ impl FreeStock {
         }
         self.reservations.extend_from_slice(&more.reservations);
         self.incoming.extend_from_slice(&more.incoming);
+        self.promised.extend_from_slice(&more.promised);
+        self.is_changing |= more.is_changing;
         self.shorten();
     }
 
-    /// Bounds its lists, and keeps their units. Further receipts become one without a reference.
+    /// Bounds its lists, and keeps their units. Further receipts and promises become one without a reference.
     pub fn shorten(&mut self) {
         let rest =
             |moves: &mut Vec<OpenMove>| sum(&moves.split_off(moves.len().min(OPEN_MOVES_MAX)));
         self.other += rest(&mut self.reservations);
-        let units = rest(&mut self.incoming);
-        self.incoming.extend((units > 0).then(|| OpenMove { units, ..OpenMove::default() }));
+        for moves in [&mut self.incoming, &mut self.promised] {
+            let units = rest(moves);
+            moves.extend((units > 0).then(|| OpenMove { units, ..OpenMove::default() }));
+        }
     }
 
     /// Units that are blocked whatever the ledger has committed.
     #[must_use]
     pub fn taken(&self) -> Amount {
         self.expired + self.other + sum(&self.reservations)
+    }
+
+    /// The units of all unreserved demand without an order.
+    #[must_use]
+    pub fn promised_units(&self) -> i64 {
+        sum(&self.promised)
     }
 
     /// The units of all open receipts.

@@ -23,6 +23,7 @@ pub fn on_hand(began: Millis, rows: &[&str]) -> Fact {
 
 /// One row of a poll with its free units: `MUG*20 free=5 expired=2 archived=1`. `held:M1=MO1*3` is a reservation with its id
 /// and its reference, and `due:M2=PO*30` an expected receipt. `ordered=2.5` is the reservation of an order.
+/// `promised:M3=OUT1*4` is unreserved demand, and `changing` marks a reading that crossed a movement.
 pub fn free(began: Millis, row: &str, words: &[&str]) -> Fact {
     let number = |name| option(words, name).map_or(Amount::ZERO, amount);
     let moves = |kind| {
@@ -43,6 +44,8 @@ pub fn free(began: Millis, row: &str, words: &[&str]) -> Fact {
             .map(amount)
             .map(|amount| OrderedAmount { units: amount.floor(), remainders: amount.remainder() }),
         incoming: moves("due:"),
+        promised: moves("promised:"),
+        is_changing: words.contains(&"changing"),
     });
     let ((sku, units), location) = (amount_of(row), "main".into());
     let rows = vec![OnHand { listing: sku.clone(), sku: Some(sku), location, units, free }];
