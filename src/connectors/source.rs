@@ -24,18 +24,27 @@ pub type CountedSince = Arc<dyn Fn() -> Millis + Send + Sync>;
 /// Returns true if the ledger has several places for the channel.
 pub type HasPlaces = Arc<dyn Fn() -> bool + Send + Sync>;
 
+/// Returns true if the ledger follows the stock of the channel.
+pub type IsMaster = Arc<dyn Fn() -> bool + Send + Sync>;
+
 /// The questions that a source can ask the ledger about its channel.
 pub struct LedgerView {
     /// The time since which the ledger records the channel's movements.
     pub counted_since: CountedSince,
     /// With several places, an order must say from which one it ships.
     pub has_places: HasPlaces,
+    /// A master's free stock leaves out all its demand, and not only its reservations.
+    pub is_master: IsMaster,
 }
 
 /// A ledger that counts everything, at one place.
 impl Default for LedgerView {
     fn default() -> Self {
-        Self { counted_since: Arc::new(|| 0), has_places: Arc::new(|| false) }
+        Self {
+            counted_since: Arc::new(|| 0),
+            has_places: Arc::new(|| false),
+            is_master: Arc::new(|| false),
+        }
     }
 }
 

@@ -25,7 +25,7 @@ use base::task;
 use base::terminal::StopSignals;
 use config::{ChannelConfig, Config, Millis};
 use connectors::api::ChannelApi;
-use connectors::source::{CountedSince, HasPlaces, LedgerView};
+use connectors::source::{CountedSince, HasPlaces, IsMaster, LedgerView};
 use node::clock::ClockWatch;
 use node::credentials::{ClusterKeys, Vault};
 use node::escrow::{self, Escrow};
@@ -313,6 +313,7 @@ impl Sources<'_> {
         let ledger = LedgerView {
             counted_since: self.since(&channel.name),
             has_places: self.has_places(&channel.name),
+            is_master: self.follows_stock(&channel.name),
         };
         if let Some(source) = channel.source_with(ledger) {
             let poller = Poller {
@@ -368,6 +369,12 @@ impl Sources<'_> {
                 |channel: &state::channel::Channel| !channel.places.locations.is_empty();
             member.read_state(|state| state.data().channels.get(&channel).is_some_and(has_places))
         })
+    }
+
+    /// Returns a function that says whether the ledger follows a channel's stock, by this node's replica.
+    fn follows_stock(&self, channel: &str) -> IsMaster {
+        let (member, channel) = (self.member.clone(), channel.to_string());
+        Arc::new(move || member.read_state(|state| state.is_master(&channel)))
     }
 
     fn watch_handover(

@@ -5,7 +5,8 @@
 //! | `client`, `version` | calls to a database, and the differences between versions of Odoo |
 //! | `connect`, `rules` | check a database and find its settings; keep the automation rules that send webhooks |
 //! | `records` | reads the lists of sales, deliveries, moves and kits |
-//! | `stock` | reads the lists that describe stock |
+//! | `stock`, `tills` | read the lists that describe stock, and the sales of Point of Sale |
+//! | `setup` | caches modules, settings and kits |
 //! | `catalogue` | reads products |
 //! | `erp` | makes polls of these lists |
 //! | `deliveries` | makes and changes the deliveries of other channels' orders |
@@ -27,11 +28,13 @@ mod records;
 mod restore;
 mod rules;
 mod settings;
+mod setup;
 pub(crate) mod source;
 mod spec;
 mod stock;
 #[cfg(test)]
 mod tests;
+mod tills;
 mod version;
 
 use client::{NO_API, is_missing};

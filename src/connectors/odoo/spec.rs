@@ -71,7 +71,10 @@ static SPEC: KindSpec = KindSpec {
     examine: |request| Box::pin(connect::examine(request)),
     source: |channel, ledger| {
         let settings = OdooSettings::of(channel.api.as_ref()?)?;
-        let erp = OdooErp::new(Odoo::new(settings).ok()?, channel.meaning.odoo.clone());
+        let erp = OdooErp::new(
+            Odoo::new(settings).ok()?.with_master(ledger.is_master),
+            channel.meaning.odoo.clone(),
+        );
         Some(Box::new(OdooSource(OdooErp { counted_since: ledger.counted_since, ..erp })))
     },
     target: |channel| Some(Box::new(OdooStockClient::new(channel)?)),

@@ -27,19 +27,6 @@ const OPEN_MOVE: [&str; 10] = [
 ];
 
 impl Odoo {
-    /// Returns true if the database has the module Manufacturing, and with it kits.
-    pub(super) async fn has_kits(&self) -> Result<bool, ApiError> {
-        Ok(!self.fields("product.product", &["is_kits"]).await?.is_empty())
-    }
-
-    /// Those of some fields that a model has. Modules add fields.
-    async fn fields<'a>(&self, model: &str, names: &[&'a str]) -> Result<Vec<&'a str>, ApiError> {
-        let request = json!({ "allfields": names, "attributes": ["type"] });
-        let response = self.call(self.session().await?, model, "fields_get", &request).await?;
-        let fields: Value = serde_json::from_slice(&response.success()?).unwrap_or_default();
-        Ok(names.iter().copied().filter(|name| fields.get(name).is_some()).collect())
-    }
-
     /// All records that are needed to parse the stock of some products. Inventory / User may read them all.
     pub(super) async fn stock_lists(
         &self,

@@ -6,6 +6,8 @@
 //!
 //! The client reads the server's version before the first call, and again after an error that an upgrade would explain.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use hyper::header::LOCATION;
 use hyper::{HeaderMap, StatusCode};
@@ -13,8 +15,10 @@ use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
 
 use super::locations::KnownLocations;
+use super::setup::SetupCache;
 use super::version::Version;
 use crate::api::{ApiCall, ApiError, ChannelApi, Credential, HttpResponse, NoResponse, quoted};
+use crate::source::IsMaster;
 
 /// The error for a server that answers neither protocol.
 pub(super) const NO_API: &str = "no API of Odoo responds there. Odoo 19 and later have /json/2, and Odoo 15 to 18 have /jsonrpc: look at \
@@ -54,6 +58,9 @@ pub struct Odoo {
     pub(super) settings: OdooSettings,
     session: Mutex<Option<OdooSession>>,
     pub(super) checked: KnownLocations,
+    pub(super) setup: SetupCache,
+    /// Only the stock of a master is read with its demand and its till sales.
+    pub(super) is_master: IsMaster,
 }
 
 /// The version of the database, and the user for its calls.
@@ -68,7 +75,19 @@ impl Odoo {
     /// Creates the client without a call. The error says what is wrong with the URL.
     pub fn new(settings: OdooSettings) -> Result<Self, String> {
         let api = ChannelApi::of_json(&settings.base_url)?;
-        Ok(Self { api, settings, session: Mutex::default(), checked: KnownLocations::default() })
+        Ok(Self {
+            api,
+            settings,
+            session: Mutex::default(),
+            checked: KnownLocations::default(),
+            setup: SetupCache::default(),
+            is_master: Arc::new(|| false),
+        })
+    }
+
+    /// Sets the function that says whether the ledger follows the database's stock.
+    pub(super) fn with_master(self, is_master: IsMaster) -> Self {
+        Self { is_master, ..self }
     }
 
     /// Creates a client for a known version, which it does not ask the server for.
@@ -212,6 +231,7 @@ impl Odoo {
             || response.status == StatusCode::UNAUTHORIZED
         {
             self.keep(None);
+            self.setup.clear();
         }
         Ok(response)
     }

@@ -16,6 +16,7 @@ pub mod sales;
 pub mod stock;
 #[cfg(test)]
 pub(crate) mod tests;
+pub mod tills;
 mod tree;
 
 use std::collections::{BTreeMap, BTreeSet};
