@@ -9,13 +9,22 @@ pub(crate) struct Warehouse(pub(crate) Node);
 
 impl Warehouse {
     pub(crate) fn new() -> Self {
+        Self::after(None)
+    }
+
+    /// One that compares its stock with the ERP's, instead of following it.
+    pub(crate) fn of_release_0_4() -> Self {
+        Self::after(Some("rules 0.4"))
+    }
+
+    fn after(first: Option<&str>) -> Self {
         let setup = [
             "channel shop main silent",
             "channel erp main kind=odoo silent",
             "map MUG erp=MUG",
             "opening erp",
         ];
-        let mut warehouse = Self(played(setup.into_iter().map(Into::into)));
+        let mut warehouse = Self(played(first.into_iter().chain(setup).map(Into::into)));
         warehouse.poll("MUG*20 free=20").play("looked erp 0s").poll("MUG*20 free=20").has(20, 20);
         warehouse
     }
@@ -36,7 +45,7 @@ impl Warehouse {
         self.tell("erp", &format!("free NOW {row}"))
     }
 
-    fn moved(&mut self, id: &str, kind: &str, units: i64, more: &str) -> &mut Self {
+    pub(crate) fn moved(&mut self, id: &str, kind: &str, units: i64, more: &str) -> &mut Self {
         self.tell("erp", &format!("moved {id} {kind} MUG {units} NOW {more}"))
     }
 
@@ -49,7 +58,7 @@ impl Warehouse {
     }
 
     #[track_caller]
-    fn expects(&mut self, incoming: i64) -> &mut Self {
+    pub(crate) fn expects(&mut self, incoming: i64) -> &mut Self {
         assert_eq!(self.0.state.data().level("MUG", "main").unwrap().incoming(), incoming);
         self
     }
@@ -71,9 +80,9 @@ fn reserved_and_expired_units_are_off_sale_and_orders_count_once() {
 #[test]
 fn reserved_units_that_leave_change_no_offer() {
     let reserved = "MUG*20 free=5 held:M1=MO1*15";
-    let mut erp = Warehouse::new();
+    let mut erp = Warehouse::of_release_0_4();
     erp.poll(reserved).moved("M1", "adjustment", -15, "").has(5, 5).poll(reserved).has(5, 5);
-    let mut erp = Warehouse::new();
+    let mut erp = Warehouse::of_release_0_4();
     erp.poll(reserved).poll("MUG*5 free=5").has(20, 5).moved("M1", "adjustment", -15, "");
     erp.poll("MUG*5 free=5").has(5, 5);
 }
@@ -88,7 +97,7 @@ fn a_scrapped_lot_is_no_shortfall() {
 // One poll may find the reservation of a sale that only the next one reads.
 #[test]
 fn an_unknown_order_is_off_sale_after_two_polls() {
-    let mut erp = Warehouse::new();
+    let mut erp = Warehouse::of_release_0_4();
     erp.poll("MUG*20 free=5").has(20, 20).tell("erp", "sale S1 NOW L1=MUG*15").has(20, 5);
     erp.poll("MUG*20 free=5").has(20, 5).poll("MUG*20 free=1").poll("MUG*20 free=1").has(20, 1);
     let level = erp.0.state.data().level("MUG", "main").unwrap();
@@ -113,7 +122,7 @@ fn a_receipt_first_fills_the_reservations() {
 
 #[test]
 fn a_surplus_of_the_ledger_is_off_sale_until_a_person_decides() {
-    let mut erp = Warehouse::new();
+    let mut erp = Warehouse::of_release_0_4();
     erp.play("receipt MUG 5").poll("MUG*20 free=20").poll("MUG*20 free=20").has(25, 20);
     erp.play("overrule erp").poll("MUG*20 free=20").has(25, 25);
 }
@@ -137,7 +146,7 @@ fn blocked_and_incoming_units_end_with_their_product_or_channel() {
 // Two moves of 2.5 take 4 whole units and one more. A shipment of a shop is no rounding error.
 #[test]
 fn parts_of_units_add_up() {
-    let mut erp = Warehouse::new();
+    let mut erp = Warehouse::of_release_0_4();
     erp.play("sale MUG 3").play("fulfilment MUG 3");
     for (id, left) in [("M1", 17), ("M2", 15)] {
         let row = format!("MUG*{left} free={left}");
@@ -150,15 +159,15 @@ fn parts_of_units_add_up() {
 #[test]
 fn purchase_orders_are_incoming_until_they_arrive_or_end() {
     let ordered = "MUG*20 free=20 due:M1=PO*30";
-    let mut erp = Warehouse::new();
+    let mut erp = Warehouse::of_release_0_4();
     erp.play("incoming MUG 7").poll(ordered).expects(37);
     erp.moved("M1", "receipt", 20, "ref=PO").has(40, 40).expects(17);
     erp.poll("MUG*40 free=40 due:M2=PO*10").expects(17).poll("MUG*40 free=40").expects(7);
     // A poll that was read before the receipt must not announce its units again.
-    let mut erp = Warehouse::new();
+    let mut erp = Warehouse::of_release_0_4();
     erp.poll(ordered).moved("M1", "receipt", 30, "ref=PO").poll(ordered).expects(0);
     // One that was read after it must not uncover pre-orders.
-    let mut erp = Warehouse::new();
+    let mut erp = Warehouse::of_release_0_4();
     erp.poll(ordered).poll("MUG*50 free=50").expects(30).moved("M1", "receipt", 30, "ref=PO");
     erp.has(50, 50).expects(0);
 }

@@ -19,6 +19,7 @@ mod fractions;
 mod free_stock;
 mod kit_shares;
 mod locations;
+mod masters;
 mod oversells;
 mod past;
 mod properties;

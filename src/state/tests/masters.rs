@@ -1,0 +1,175 @@
+//! Promise: shops sell the stock of an ERP without pushes, less its demand, less the shop orders that it does not have yet.
+
+use proptest::prelude::*;
+
+use crate::common::{cases, counted};
+use crate::free_stock::Warehouse;
+
+const DELIVERY: &str = "sale stockraft/shop/1 NOW delivery of=1 from=shop L1=MUG*3";
+
+impl Warehouse {
+    #[track_caller]
+    fn lists(&mut self, units: &[i64]) -> &mut Self {
+        let drifts = self.0.state.data().drifts.by_listing.entries();
+        assert_eq!(drifts.iter().map(|(_, drift)| drift.units).collect::<Vec<_>>(), units);
+        self
+    }
+
+    fn decide(&mut self, decision: &str) -> &mut Self {
+        let drifts = self.0.state.data().drifts.by_listing.entries();
+        let number = drifts.iter().next().unwrap().1.number;
+        self.play(&format!("decide {number} {decision}"))
+    }
+}
+
+#[test]
+fn a_corrected_receipt_needs_no_decision() {
+    let mut erp = Warehouse::new();
+    erp.moved("M1", "receipt", 10, "").has(30, 30).poll("MUG*36 free=36").has(36, 36).lists(&[]);
+}
+
+#[test]
+fn a_new_product_is_counted_at_any_quantity() {
+    for units in [12, 0, -2] {
+        let mut erp = Warehouse::new();
+        erp.play("map CUP erp=CUP").poll(&format!("CUP*{units} free={}", units.max(0))).lists(&[]);
+        let level = erp.0.state.data().level("CUP", "main").unwrap();
+        assert_eq!((level.on_hand, level.is_counted), (units, true));
+    }
+}
+
+#[test]
+fn a_number_that_is_entered_here_is_replaced_each_time() {
+    let mut erp = Warehouse::new();
+    for _ in 0..2 {
+        erp.play("receipt MUG 10").has(30, 30).poll("MUG*20 free=20").has(20, 20).lists(&[-10]);
+    }
+    erp.0.apply(counted("MUG", 5));
+    erp.poll("MUG*20 free=20").has(20, 20).lists(&[15]).decide("accept").has(20, 20).lists(&[]);
+}
+
+#[test]
+fn a_rejection_holds_and_stays_listed_until_it_is_ended() {
+    let rejected = || {
+        let mut erp = Warehouse::new();
+        erp.play("receipt MUG 10").poll("MUG*20 free=20").decide("reject").has(30, 30);
+        erp.moved("M1", "receipt", 2, "").poll("MUG*22 free=22").has(32, 32).lists(&[-10]);
+        erp
+    };
+    rejected().decide("reject").poll("MUG*22 free=22").has(32, 32).lists(&[-10]);
+    rejected().decide("accept").has(22, 22).poll("MUG*22 free=22").has(22, 22).lists(&[]);
+    rejected().moved("C", "adjustment", 1, "count").poll("MUG*23 free=23").has(23, 23).lists(&[]);
+    rejected().poll("MUG*32 free=32").has(32, 32).lists(&[]);
+}
+
+#[test]
+fn promised_units_are_off_sale_and_take_receipts_first() {
+    let mut erp = Warehouse::new();
+    erp.poll("MUG*20 free=0 promised:M1=OUT1*25").has(20, 0);
+    erp.moved("M2", "receipt", 10, "").has(30, 5).moved("M1", "adjustment", -25, "").has(5, 5);
+}
+
+// The maximum of both would leave the shop's units on sale.
+#[test]
+fn an_unknown_order_and_one_that_the_erp_lacks_add_up() {
+    let mut erp = Warehouse::new();
+    erp.tell("shop", "order 1 NOW L1=MUG*2").poll("MUG*20 free=15").has(20, 13);
+}
+
+#[test]
+fn a_copy_that_precedes_its_original_is_no_oversell() {
+    let mut erp = Warehouse::new();
+    erp.tell("erp", "sale S1 NOW marked of=1 L1=MUG*20").poll("MUG*20 free=0").has(20, 0);
+    erp.tell("shop", "order 1 NOW L1=MUG*20").has(20, 0).poll("MUG*20 free=0").has(20, 0);
+}
+
+#[test]
+fn a_reading_that_crossed_a_movement_only_lowers_offers() {
+    let mut erp = Warehouse::new();
+    erp.poll("MUG*30 free=30 changing").has(20, 20).moved("M1", "receipt", 10, "").has(30, 30);
+    erp.moved("M2", "adjustment", -5, "").tell("erp", "free v1s MUG*30 free=30").has(25, 25);
+    erp.poll("MUG*21 free=21 changing").has(25, 21).poll("MUG*21 free=21").has(21, 21);
+}
+
+#[test]
+fn a_purchase_order_stays_incoming_until_its_receipt() {
+    let mut erp = Warehouse::new();
+    erp.poll("MUG*20 free=20 due:M1=PO*30").poll("MUG*50 free=50 changing").expects(30);
+    erp.moved("M1", "receipt", 30, "ref=PO").poll("MUG*50 free=50").has(50, 50).expects(0);
+}
+
+#[test]
+fn a_pending_delivery_stays_deducted_through_a_count() {
+    let mut erp = Warehouse::new();
+    erp.tell("erp", "delivers").tell("shop", "order 1 NOW L1=MUG*3+shipped:3").play("wait 10m");
+    erp.moved("C", "adjustment", 5, "count").poll("MUG*25 free=25").has(22, 22);
+    erp.play("wait 25h").tell("erp", DELIVERY).poll("MUG*25 free=22").has(22, 22).lists(&[]);
+    erp.tell("erp", &format!("{DELIVERY} out:M1=L1*3")).poll("MUG*22 free=22").has(22, 22);
+}
+
+#[test]
+fn a_shipment_that_never_reaches_the_erp_ends_with_a_count_or_a_decision() {
+    let shipped = || {
+        let mut erp = Warehouse::new();
+        erp.tell("shop", "order 1 NOW L1=MUG*3+shipped:3").poll("MUG*20 free=20").lists(&[]);
+        erp.play("wait 25h").poll("MUG*20 free=20").has(17, 17).lists(&[3]);
+        erp
+    };
+    shipped().moved("C", "adjustment", -3, "count").poll("MUG*17 free=17").has(17, 17).lists(&[]);
+    shipped().decide("accept").poll("MUG*20 free=20").has(20, 20).lists(&[]);
+}
+
+#[test]
+fn the_upgrade_keeps_rejections_and_shipments_and_lists_what_it_replaces() {
+    let disputed = |commands: &[&str]| {
+        let mut erp = Warehouse::of_release_0_4();
+        for command in commands {
+            erp.play(command);
+        }
+        erp.poll("MUG*20 free=20").play("wait 4m").poll("MUG*20 free=20");
+        erp
+    };
+    let (row, received) = ("MUG*20 free=20", ["receipt MUG 5"]);
+    disputed(&received).play("upgrade").poll(row).has(20, 20).lists(&[-5]);
+    disputed(&received).decide("reject").play("upgrade").poll(row).has(25, 25).lists(&[-5]);
+    disputed(&["sale MUG 3", "fulfilment MUG 3"]).play("upgrade").poll(row).has(17, 17).lists(&[]);
+}
+
+proptest! {
+    #![proptest_config(cases(16))]
+
+    // Each of 12 orders takes one unit. The shop and the ERP learn of it and ship it in any sequence.
+    #[test]
+    fn each_order_is_deducted_once(
+        steps in proptest::collection::vec((0..12usize, 0..6), 1..60),
+        delivers: bool,
+    ) {
+        let (mut erp, mut stages, mut received) = (Warehouse::new(), [[0; 2]; 12], 20);
+        if delivers {
+            erp.tell("erp", "delivers");
+        }
+        for (n, step) in steps {
+            let [in_shop, in_erp] = &mut stages[n];
+            let number = 1001 + n;
+            match step {
+                0..=2 => {
+                    *in_shop = (*in_shop + 1 + step / 2).min(2);
+                    erp.tell("shop", &format!("order {number} NOW L1=MUG*1+shipped:{}", *in_shop - 1));
+                }
+                3 | 4 if *in_shop > 0 || !delivers => {
+                    *in_erp = (*in_erp + 1).min(2);
+                    let out = if *in_erp == 2 { format!("out:M{n}=L1*1") } else { String::new() };
+                    let (name, origin) = if delivers { ("stockraft/shop/", "delivery") } else { ("S", "marked") };
+                    erp.tell("erp", &format!("sale {name}{number} NOW {origin} of={number} from=shop L1=MUG*1 {out}"));
+                }
+                _ => {
+                    received += 1;
+                    erp.play("receipt MUG 7");
+                }
+            }
+            let less = |is_gone: fn(&[i32; 2]) -> bool| received - stages.iter().map(is_gone).map(i64::from).sum::<i64>();
+            erp.poll(&format!("MUG*{} free={}", less(|order| order[1] == 2), less(|order| order[1] > 0)));
+            erp.has(less(|order| order.contains(&2)), less(|order| *order != [0; 2]));
+        }
+    }
+}
