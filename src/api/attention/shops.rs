@@ -19,7 +19,7 @@ use crate::AdminApi;
 use crate::channels::{checkout, erp};
 use base::clock::rfc3339;
 use model::attention::AttentionKind;
-use model::conditions::Condition;
+use model::conditions::{Code, Condition};
 use state::links::names::ItemId;
 
 /// Listings that sell at 0 and are counted for one condition.
@@ -49,6 +49,8 @@ pub(super) fn list(
     let Some(channel) = data.channels.get(name) else { return };
     let standing = local::standing_of_channel(admin, data, name);
     let mut reported = faults::reported(admin, status, data, Some(name), standing);
+    // A node's report outlasts going live by some seconds.
+    reported.retain(|one| one.code != Code::DeliveriesInShadow || channel.definition.shadow);
     let mut check = ShopCheck { found, state, name, channel };
     if !check.is_paused() && channel.definition.receives_pushes() {
         check.overdue(status, &mut reported, pushes::deadline(admin, data, name));
