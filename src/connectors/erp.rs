@@ -16,6 +16,9 @@ pub trait Erp: Send + Sync {
     /// All kits.
     async fn kits(&self) -> Result<Vec<Kit>, ApiError>;
 
+    /// Returns true if its stock lacks sales of tills that the key may not read.
+    async fn hides_till_sales(&self) -> Result<bool, ApiError>;
+
     /// Brings a delivery in step with its order. A call may be cut short and repeated, and two nodes may make it at once.
     async fn deliver(&self, plan: &DeliveryPlan) -> Result<Delivered, ApiError>;
 

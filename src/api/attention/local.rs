@@ -335,6 +335,7 @@ fn notes(admin: &AdminApi, name: &str) -> impl Iterator<Item = Condition> {
             ChannelWork::Failover => "/webhooks-moved",
             ChannelWork::Deliveries => "/deliveries",
             ChannelWork::Kits => "/kits",
+            ChannelWork::Tills => "/tills",
             ChannelWork::Locations => "/locations",
         };
         of_note(name, note).keyed(format!("{name}{aspect}"))
@@ -379,6 +380,7 @@ fn of_note(name: &str, Note { kind, text }: Note) -> Condition {
         NoteKind::DeliveriesInShadow => Condition::deliveries_in_shadow(name),
         NoteKind::KitsUnreadable => Condition::kits_unreadable(name),
         NoteKind::KitsDiffer(kits) => Condition::kits_differ(name, kits),
+        NoteKind::TillsUnreadable => Condition::tills_unreadable(name),
     };
     condition.reason(text)
 }

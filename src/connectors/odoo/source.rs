@@ -76,6 +76,10 @@ impl Erp for OdooSource {
         self.0.kits().await
     }
 
+    async fn hides_till_sales(&self) -> Result<bool, ApiError> {
+        self.0.odoo.hides_till_sales().await
+    }
+
     async fn deliver(&self, plan: &DeliveryPlan) -> Result<Delivered, ApiError> {
         self.0.deliver(plan).await
     }

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use super::Odoo;
 use super::records::{id, named, records, since};
 use crate::api::ApiError;
-use crate::odoo::parser::MoveSettings;
-use crate::odoo::parser::stock::StockLists;
+use crate::odoo::parser::stock::{Deduction, StockLists};
+use crate::odoo::parser::{MoveSettings, tills};
 
 /// The fields of an open `stock.move` that all versions have.
 const OPEN_MOVE: [&str; 10] = [
@@ -27,8 +27,35 @@ const OPEN_MOVE: [&str; 10] = [
 ];
 
 impl Odoo {
-    /// All records that are needed to parse the stock of some products. Inventory / User may read them all.
+    /// All records that are needed to parse the stock of some products.
+    ///
+    /// Till lines are read before the stock, and their orders after it. If Odoo has moved the stock of one in between, the stock
+    /// is read again, so that the sale counts once.
     pub(super) async fn stock_lists(
+        &self,
+        settings: &MoveSettings,
+        products: Bytes,
+    ) -> Result<StockLists<Bytes>, ApiError> {
+        if !(self.is_master)() {
+            return self.inventory(settings, products).await;
+        }
+        let lines = self.till_lines(&named(&products, "id")?).await?;
+        let orders = named(&lines, "order_id")?;
+        let mut lists = self.inventory(settings, products.clone()).await?;
+        let mut sales = Vec::new();
+        if !orders.is_empty() {
+            let pending = self.till_lists(lines).await?;
+            if !orders.is_subset(&named(&pending.orders, "id")?) {
+                lists = self.inventory(settings, products).await?;
+            }
+            let kits = self.cached_kits().await?;
+            sales = tills::read(&pending, &kits).map_err(ApiError::Unreadable)?;
+        }
+        Ok(StockLists { deduction: Deduction::Demand(sales), ..lists })
+    }
+
+    /// The quants and the open moves of some products. Inventory / User may read them all.
+    async fn inventory(
         &self,
         settings: &MoveSettings,
         products: Bytes,
@@ -50,7 +77,7 @@ impl Odoo {
             .collect();
         let request = json!({ "domain": domain, "fields": fields, "order": "id" });
         let moves = self.search("stock.move", &request).await?;
-        Ok(StockLists { products, quants, expired, moves })
+        Ok(StockLists { products, quants, expired, moves, deduction: Deduction::Reserved })
     }
 
     /// Those of some quants whose lots are past their removal date or their expiration date.

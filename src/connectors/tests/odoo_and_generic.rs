@@ -53,7 +53,13 @@ fn samples_mean_what_they_meant() {
         odoo::parser::poll::moves(moves.to_string().as_bytes(), b"[]", &settings()).unwrap();
     golden("odoo", MOVES, &shown(&moves));
     let (quants, none) = (sample("odoo", QUANTS), &b"[]"[..]);
-    let lists = StockLists { products: none, quants: &quants[..], expired: none, moves: none };
+    let lists = StockLists {
+        products: none,
+        quants: &quants[..],
+        expired: none,
+        moves: none,
+        ..StockLists::default()
+    };
     let quants = odoo::parser::stock::read(&lists, &settings()).unwrap();
     golden("odoo", QUANTS, &shown(&quants));
     let parsed = [&WEBHOOKS[..], &[MOVES, QUANTS]].concat();
@@ -143,7 +149,7 @@ proptest! {
             of_odoo(bytes);
             of_generic(bytes);
             let _ = odoo::parser::poll::moves(bytes, bytes, &settings());
-            let lists = StockLists { products: bytes, quants: bytes, expired: bytes, moves: bytes };
+            let lists = StockLists { products: bytes, quants: bytes, expired: bytes, moves: bytes, ..StockLists::default() };
             let _ = odoo::parser::stock::read(&lists, &settings());
             let lists = odoo::parser::sales::SaleLists { orders: bytes, lines: bytes, moves: bytes, picked: bytes };
             let _ = odoo::parser::sales::read(&lists, &settings(), 0);

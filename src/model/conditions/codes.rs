@@ -542,6 +542,9 @@ codes! {
     DeliveriesInShadow = deliveries_in_shadow(channel): ShopWarning, Warning, GoLive,
         "No delivery orders are created in {channel} while it is only watched (shadow mode).",
         "Go live.";
+    TillsUnreadable = tills_unreadable(channel): ShopWarning, Warning, OpenChannel,
+        "The Point of Sale orders of {channel} cannot be read, so sold units stay on sale until the session closes.",
+        "Give its user the permission Point of Sale / User.";
     KitsUnreadable = kits_unreadable(channel): ShopWarning, Warning, OpenChannel,
         "The bills of materials of {channel} cannot be read.",
         "Check the permissions of its user.";

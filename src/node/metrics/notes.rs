@@ -40,6 +40,8 @@ pub enum ChannelWork {
     Deliveries,
     /// Following an ERP's kits.
     Kits,
+    /// Reading the sales of an ERP's tills.
+    Tills,
     /// Matching an ERP's locations.
     Locations,
 }
@@ -100,6 +102,8 @@ pub enum NoteKind {
     KitsUnreadable,
     /// This many kits differ from the ledger's.
     KitsDiffer(usize),
+    /// Tills update stock at closing, and the key may not read their sales.
+    TillsUnreadable,
     /// The text says how the locations match.
     Locations,
 }

@@ -141,7 +141,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         Ok(())
     }
 
-    /// Gives the SKUs that are kits in the ERP their components, and names those that cannot have them.
+    /// Gives the SKUs that are kits in the ERP their components, and names those that cannot have them. Also notes
+    /// unreadable tills.
     pub(super) async fn follow_kits(&self) {
         let is_used = || self.cluster.read_state(|state| !state.before_0_3());
         let Some(erp) = self.source.erp() else { return };
@@ -149,6 +150,10 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             return;
         }
         let name = self.channel.name.as_str();
+        if let Ok(is_hidden) = erp.hides_till_sales().await {
+            let note = is_hidden.then(|| NoteKind::TillsUnreadable.into());
+            self.metrics.notes.set(name, ChannelWork::Tills, note);
+        }
         let kits = match erp.kits().await {
             Ok(kits) => kits,
             Err(error) => {

@@ -6,6 +6,8 @@ use channels::catalogue::{CataloguePage, LookupResult};
 use channels::managed::ManagedPage;
 use channels::poll::{PolledRecord, RecordsPage};
 use channels::report::{ListingReport, ReportLayout};
+use connectors::odoo::parser::stock::{Deduction, StockLists};
+use connectors::odoo::parser::tills::TillLists;
 use connectors::{amazon, ebay, generic, odoo, shopify, walmart, woocommerce};
 use state::limits::QUANTITY_MAX;
 
@@ -217,13 +219,18 @@ fn odoo(input: &[u8]) {
     let page = |records| Ok(RecordsPage { records, ..RecordsPage::default() });
     twice(&body, |_| odoo::parser::poll::moves(first, second, &settings), sound::page);
     twice(first, odoo::parser::poll::mark, |mark, _| assert!(mark.id > 0 || mark.created == 0));
-    let lists = odoo::parser::stock::StockLists {
-        quants: first,
-        products: second,
-        moves: third,
-        expired: fourth,
-    };
-    twice(&body, |_| odoo::parser::stock::read(&lists, &settings), sound::page);
+    let lists = TillLists { lines: first, orders: second, tills: third, operations: fourth };
+    let sold = odoo::parser::tills::read(&lists, &[]).unwrap_or_default();
+    for deduction in [Deduction::Reserved, Deduction::Demand(sold)] {
+        let lists = StockLists {
+            quants: first,
+            products: second,
+            moves: third,
+            expired: fourth,
+            deduction,
+        };
+        twice(&body, |_| odoo::parser::stock::read(&lists, &settings), sound::page);
+    }
     let lists = odoo::parser::sales::SaleLists {
         orders: first,
         lines: second,

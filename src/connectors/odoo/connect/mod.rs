@@ -21,7 +21,7 @@ use crate::settings::{CallLimits, ChannelConfig};
 
 pub(crate) const GUIDE: KindGuide = KindGuide {
     steps: &[
-        "In Settings > Users, add a user for stockraft with the permissions Sales / User: All Documents and Inventory / User.",
+        "In Settings > Users, add a user for stockraft with the permissions Sales / User: All Documents and Inventory / User. With Point of Sale, add Point of Sale / User.",
         "For webhooks (Odoo 17 and later), install the module Automation Rules and make that user an administrator. Polls work without.",
         "Log in as that user, open My Preferences > Security, and add an API key.",
     ],
@@ -119,6 +119,7 @@ impl DatabaseChecks<'_> {
             return Ok(());
         }
         self.find_locations().await?;
+        self.check_tills().await;
         if version.has_ending_keys() {
             self.find_end_of_key(user).await;
         }
@@ -210,6 +211,30 @@ impl DatabaseChecks<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Warns if the database has tills whose sales cannot be deducted.
+    async fn check_tills(&mut self) {
+        let fix = "Give the user Point of Sale / User in Settings > Users";
+        let setup = self.odoo.till_setup().await;
+        let Some(setup) = self.exam.optional("reading Point of Sale", setup, fix) else { return };
+        if self.channel.pushes() {
+            if setup.is_deferred {
+                self.exam.warn(
+                    "with pushes, Point of Sale orders count only when their session closes",
+                    "Let Point of Sale update quantities in real time, or switch pushes off",
+                );
+            }
+        } else if setup.is_denied {
+            let effect = if setup.is_deferred {
+                "so sold units stay on sale until the session closes"
+            } else {
+                "which is needed if tills ever update stock at closing"
+            };
+            self.exam.warn(format!("the key's user may not read Point of Sale, {effect}"), fix);
+        } else if setup.is_deferred {
+            self.exam.good("Point of Sale orders count before their session closes");
+        }
     }
 
     /// Completes the locations, and checks the given ones.

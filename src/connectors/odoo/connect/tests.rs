@@ -76,6 +76,16 @@ async fn missing_rights_are_named() {
     }
 }
 
+// The shops would offer the units that a till has sold, and nothing would say why.
+#[tokio::test]
+async fn unreadable_tills_are_named() {
+    for version in [18, 19] {
+        let trial = start(version, &["point_of_sale.group_pos_user"]).await;
+        check(&trial.examine(&[]).await, Verdict::Warning, &["Point of Sale / User"]);
+        check(&trial.examine(&[("push", "true")]).await, Verdict::Warning, &["in real time"]);
+    }
+}
+
 // A guessed database could be a copy for tests.
 #[tokio::test]
 async fn one_of_several_databases_is_not_guessed() {

@@ -3,12 +3,14 @@
 //! | module | parses |
 //! | --- | --- |
 //! | `poll`, `stock` | moves without an order; the units on hand, free and incoming |
+//! | `demand`, `tills` | the units that open moves take; the sales of Point of Sale |
 //! | `sales`, `deliveries`, `order` | Odoo's sales, the deliveries of other channels' orders, and what both share |
 //! | `catalogue`, `kits` | products; bills of materials |
 //! | `tree` | the locations within others |
 
 pub mod catalogue;
 pub mod deliveries;
+mod demand;
 pub mod kits;
 mod order;
 pub mod poll;

@@ -1,7 +1,7 @@
 //! Parses the stock of products: the units on hand, the free ones, and those that are on their way.
 //!
-//! A product has a quant for each lot, package and shelf. As in Odoo 19's `free_qty`, the free units are their sum less the
-//! reserved ones and those of expired lots. The open moves say what is reserved for whom.
+//! A product has a quant for each lot, package and shelf. The free units are their sum less those of expired lots, and less a
+//! [`Deduction`]. The open moves say for whom units are deducted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,9 +15,10 @@ use types::limits::QUANTITY_MAX;
 
 use super::order::ENDS;
 use super::poll::{newest_ms, polled};
+use super::tills::TillSale;
 use super::{
-    MOVE_ID, MoveSettings, document, id, is_storable, many2one, number, present, renamed, required,
-    rounded_down, text, unit_factor, when, whole,
+    MOVE_ID, MoveSettings, demand, document, id, is_storable, many2one, number, present, renamed,
+    required, rounded_down, text, unit_factor, when, whole,
 };
 
 const TOPIC: &str = "poll/stock.quant";
@@ -29,7 +30,7 @@ const STEPS_MAX: usize = 3;
 pub struct StockLists<T> {
     /// `product.product`: `id`, `default_code`, `active` and `is_storable` (`type` until Odoo 17).
     pub products: T,
-    /// All their `stock.quant`s: `id`, `product_id`, `location_id`, `quantity`, `reserved_quantity`, `write_date`.
+    /// All their `stock.quant`s: `id`, `product_id`, `location_id`, `lot_id`, `quantity`, `reserved_quantity`, `write_date`.
     pub quants: T,
     /// The quants of expired lots: `id`.
     pub expired: T,
@@ -38,10 +39,22 @@ pub struct StockLists<T> {
     /// `location_dest_id`, `location_final_id` (since Odoo 18), `move_dest_ids`, `sale_line_id`, `origin`, `reference` and
     /// `origin_returned_move_id`.
     pub moves: T,
+    /// The units that are not free, besides the expired ones.
+    pub deduction: Deduction,
+}
+
+/// The units that are on hand and not free.
+#[derive(Clone, Debug, Default)]
+pub enum Deduction {
+    /// The reserved units, as in Odoo's `free_qty`.
+    #[default]
+    Reserved,
+    /// All confirmed outgoing demand, and these sales of tills.
+    Demand(Vec<TillSale>),
 }
 
 /// A product at a location of the ledger.
-type ProductAtLocation<'a> = (u64, &'a str);
+pub(super) type ProductAtLocation<'a> = (u64, &'a str);
 
 /// The records of a [`ProductAtLocation`], added up.
 #[derive(Default)]
@@ -49,12 +62,17 @@ struct PlaceStock<'a> {
     quants: Vec<&'a Value>,
     on_hand: f64,
     reserved: f64,
-    /// Unreserved units of expired lots.
-    expired: f64,
+    /// The units that open moves take, reserved or not; 0 if only reservations are deducted.
+    demand: f64,
+    /// The units that tills have sold.
+    sold: f64,
+    /// Unreserved expired units, by lot or by quant.
+    expired: BTreeMap<u64, f64>,
     /// The parts of units that `reservations` leave out.
     other: Amount,
     ordered: OrderedAmount,
     reservations: Vec<OpenMove>,
+    promised: Vec<OpenMove>,
     incoming: Vec<OpenMove>,
 }
 
@@ -69,20 +87,38 @@ pub fn read<T: AsRef<[u8]>>(
     let mut page = RecordsPage { newest_ms: newest_ms(&quants), ..RecordsPage::default() };
     let mut places: BTreeMap<ProductAtLocation<'_>, PlaceStock<'_>> = BTreeMap::new();
     for quant in &quants {
-        let is_expired = id(quant).is_ok_and(|id| expired.contains(&id));
+        let expired_as =
+            id(quant).ok().filter(|id| expired.contains(id)).map(|id| match lists.deduction {
+                Deduction::Reserved => id,
+                // A negative quant offsets the same lot on another shelf.
+                Deduction::Demand(_) => many2one(quant, "lot_id").ok().flatten().unwrap_or(id),
+            });
         // A quant that cannot be read is not offered.
         let added = place(quant, "location_id", settings).and_then(|place| {
-            place.map_or(Ok(()), |place| places.entry(place).or_default().add(quant, is_expired))
+            place.map_or(Ok(()), |place| places.entry(place).or_default().add(quant, expired_as))
         });
         page.records.extend(added.err().map(|reason| polled(TOPIC, quant, Err(reason))));
     }
     for (place, stock) in &places {
         page.records.push(polled(TOPIC, &json!(stock.quants), stock.shown(*place)));
     }
-    let by_id = moves.iter().filter_map(|one| Some((id(one).ok()?, one))).collect();
+    let by_id: BTreeMap<u64, &Value> =
+        moves.iter().filter_map(|one| Some((id(one).ok()?, one))).collect();
+    let (demands, sales) = match &lists.deduction {
+        Deduction::Reserved => (BTreeMap::new(), &[][..]),
+        Deduction::Demand(sales) => (demand::by_move(&by_id, settings), sales.as_slice()),
+    };
+    for sale in sales {
+        // A till that names no location is taken to sell from the first one.
+        let from = sale.location.or_else(|| settings.locations.keys().next().copied());
+        if let Some(location) = from.and_then(|id| settings.location(id)) {
+            places.entry((sale.product, location.as_str())).or_default().sell(sale);
+        }
+    }
     for one in &moves {
+        let taken = id(one).ok().and_then(|id| demands.get(&id).copied());
         // The reservation of a move that cannot be read is in its quants, and so not free either.
-        let _ = add_move(&mut places, one, &by_id, settings);
+        let _ = add_move(&mut places, one, taken, &by_id, settings);
     }
     let locations: BTreeSet<&String> = settings.locations.values().collect();
     let mut rows = Vec::new();
@@ -103,7 +139,7 @@ pub fn read<T: AsRef<[u8]>>(
 }
 
 /// The product of a record, and the ledger's location in one of its fields; `None` if that lies outside of the ledger.
-fn place<'a>(
+pub(super) fn place<'a>(
     record: &Value,
     field: &str,
     settings: &'a MoveSettings,
@@ -119,13 +155,17 @@ fn bounded(units: f64) -> Amount {
 }
 
 /// The ids of the moves that take the goods of a move further.
-fn next_steps(one: &Value) -> impl Iterator<Item = u64> {
+pub(super) fn next_steps(one: &Value) -> impl Iterator<Item = u64> {
     let ids = one.get("move_dest_ids").and_then(Value::as_array);
     ids.into_iter().flatten().filter_map(Value::as_u64)
 }
 
 /// Returns true if the ledger commits the units of a move with its order. Before Odoo 18 only the last step names the order.
-fn is_committed(one: &Value, moves: &BTreeMap<u64, &Value>, settings: &MoveSettings) -> bool {
+pub(super) fn is_committed(
+    one: &Value,
+    moves: &BTreeMap<u64, &Value>,
+    settings: &MoveSettings,
+) -> bool {
     let mut step = one;
     for _ in 0..STEPS_MAX {
         let is_delivery = text(step, "origin").and_then(OrderDelivery::order_of).is_some();
@@ -142,10 +182,17 @@ fn is_committed(one: &Value, moves: &BTreeMap<u64, &Value>, settings: &MoveSetti
     false
 }
 
-/// Adds an open move to the place where it has reserved units, or to the one that expects them.
+/// The units that an open move has reserved, in the product's unit of measure.
+pub(super) fn reserved_units(one: &Value) -> Result<f64, String> {
+    Ok(number(one, renamed(one, &["quantity", "reserved_availability"]))? * unit_factor(one)?)
+}
+
+/// Adds an open move to the place where it takes units, or to the one that expects them. Without a `demand`, it takes its
+/// reserved units.
 fn add_move<'a>(
     places: &mut BTreeMap<ProductAtLocation<'a>, PlaceStock<'_>>,
     one: &Value,
+    demand: Option<f64>,
     moves: &BTreeMap<u64, &Value>,
     settings: &'a MoveSettings,
 ) -> Result<(), String> {
@@ -155,16 +202,19 @@ fn add_move<'a>(
         Ok((json::quantity(units)? > 0).then_some(OpenMove { id, reference, units }))
     };
     if let Some(from) = place(one, "location_id", settings)? {
-        let field = renamed(one, &["quantity", "reserved_availability"]);
-        let (reserved, stock) =
-            (number(one, field)? * unit_factor(one)?, places.entry(from).or_default());
+        let (reserved, stock) = (reserved_units(one)?, places.entry(from).or_default());
+        let taken = demand.unwrap_or(reserved);
+        stock.demand += demand.unwrap_or_default();
         if is_committed(one, moves, settings) {
-            let units = json::quantity(whole(one, "product_qty")?)?;
+            let planned = json::quantity(whole(one, "product_qty")?)?;
+            let units = demand.map_or(planned, |units| planned.min(bounded(units).floor()));
             stock.ordered.units += units;
-            stock.ordered.remainders += (bounded(reserved) - units).positive();
+            stock.ordered.remainders += (bounded(taken) - units).positive();
         } else {
-            stock.reservations.extend(open(text(one, "reference"), rounded_down(reserved)?)?);
-            stock.other += bounded(reserved).remainder();
+            let (held, name) = (reserved.min(taken), text(one, "reference"));
+            stock.reservations.extend(open(name, rounded_down(held)?)?);
+            stock.other += bounded(held).remainder();
+            stock.promised.extend(open(name, bounded(taken - held).ceil())?);
         }
         return Ok(());
     }
@@ -187,16 +237,25 @@ fn add_move<'a>(
 
 impl<'a> PlaceStock<'a> {
     /// Adds a quant. It is negative if more was shipped than was known to be there.
-    fn add(&mut self, quant: &'a Value, is_expired: bool) -> Result<(), String> {
+    fn add(&mut self, quant: &'a Value, expired_as: Option<u64>) -> Result<(), String> {
         let (units, reserved) = (number(quant, "quantity")?, number(quant, "reserved_quantity")?);
         json::quantity(rounded_down(units.abs().max(reserved.abs()))?)?;
         self.quants.push(quant);
         self.on_hand += units;
         self.reserved += reserved;
-        if is_expired {
-            self.expired += (units - reserved).max(0.0);
+        if let Some(key) = expired_as {
+            *self.expired.entry(key).or_default() += units - reserved;
         }
         Ok(())
+    }
+
+    /// Adds the sales of a till's session as a reservation.
+    fn sell(&mut self, sale: &TillSale) {
+        let (id, sold) = (format!("pos.session/{}", sale.session), bounded(sale.units));
+        let (reference, units) = (sale.reference.clone(), sold.floor());
+        self.reservations.extend((units > 0).then_some(OpenMove { id, reference, units }));
+        self.other += sold.remainder();
+        self.sold += sale.units;
     }
 
     fn shown(&self, (product, location): ProductAtLocation<'_>) -> Result<ParseResult, String> {
@@ -214,17 +273,18 @@ impl<'a> PlaceStock<'a> {
     }
 
     fn free(self, is_archived: bool) -> FreeStock {
-        let Self { on_hand, reserved, expired, other, ordered, reservations, incoming, .. } = self;
-        let (units, expired) = (bounded(on_hand - reserved - expired).positive(), bounded(expired));
-        let ordered = Some(ordered).filter(|ordered| ordered.remainders > 0);
+        let expired: f64 = self.expired.values().map(|units| units.max(0.0)).sum();
+        let taken = if self.demand > 0.0 { self.demand.max(self.reserved) } else { self.reserved };
+        let units = bounded(self.on_hand - taken - self.sold - expired).positive();
         let mut free = FreeStock {
             units,
-            reservations,
-            expired,
-            archived: Amount::ZERO,
-            other,
-            ordered,
-            incoming,
+            reservations: self.reservations,
+            expired: bounded(expired),
+            other: self.other,
+            ordered: Some(self.ordered).filter(|ordered| ordered.remainders > 0),
+            incoming: self.incoming,
+            promised: self.promised,
+            ..FreeStock::default()
         };
         if is_archived {
             free = FreeStock { units: Amount::ZERO, archived: units, incoming: Vec::new(), ..free };

@@ -69,8 +69,8 @@ pub(super) fn execute(
     if settings::has(warehouse, model) {
         return settings::answer(warehouse, book, (model, method, arguments), now);
     }
-    if method == "fields_get" && ["product.product", "res.company"].contains(&model) {
-        // The database has no module for kits or tills.
+    if (model, method) == ("product.product", "fields_get") {
+        // The database has no module for kits.
         return (200, json!({}));
     }
     if model == "stock.picking" && transfers::WRITES.contains(&method) {

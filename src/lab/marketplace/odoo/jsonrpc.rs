@@ -124,8 +124,7 @@ fn execute(
             *field = json!(names.newer(field.as_str().unwrap_or_default())?);
         }
     }
-    let is_setting =
-        ["res.users", "res.company"].contains(&model.as_str()) || settings::has(warehouse, &model);
+    let is_setting = model == "res.users" || settings::has(warehouse, &model);
     if !is_setting && records::of(book, &warehouse.doubles, &model).is_none() {
         return Err(fault("odoo.exceptions.UserError", &format!("Object {model} doesn't exist")));
     }

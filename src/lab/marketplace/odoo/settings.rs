@@ -1,7 +1,8 @@
 //! The models behind Odoo's settings: the rights and the key of the user, and automation rules.
 //!
 //! `missing_scopes` names the groups that the user is not in, such as `base.group_system`, and `base_automation` if that module
-//! is not installed. A rule has one action, with the rule's id, and sends the usual fields of its model.
+//! is not installed. A rule has one action, with the rule's id, and sends the usual fields of its model. Point of Sale is installed only
+//! if the user lacks `point_of_sale.group_pos_user`. It then updates stock at closing.
 //!
 //! Source: answers of Odoo 18.0 and 19.0.
 
@@ -17,7 +18,8 @@ use crate::{clock::Millis, shop::book::OrderBook};
 const RULES: &str = "base.automation";
 const ACTIONS: &str = "ir.actions.server";
 /// The models of [`answer`].
-const MODELS: [&str; 4] = [RULES, ACTIONS, "ir.model.fields", "res.users.apikeys"];
+const MODELS: [&str; 6] =
+    ["res.company", "pos.session", RULES, ACTIONS, "ir.model.fields", "res.users.apikeys"];
 /// The models that can have a rule. Their ids count from 1.
 const WATCHED: [&super::Rule; 3] = [&SALE_ORDER, &PRODUCT, &MOVE];
 const KEY_LIFE_MS: Millis = 90 * 86_400_000;
@@ -40,7 +42,19 @@ pub(super) fn answer(
     (model, method, arguments): (&str, &str, &Map<String, Value>),
     now: Millis,
 ) -> Said {
-    if model != "res.users.apikeys" && warehouse.lacks.contains("base.group_system") {
+    if model == "res.company" {
+        let body = match (method, warehouse.lacks.contains("point_of_sale.group_pos_user")) {
+            ("fields_get", true) => {
+                json!({"point_of_sale_update_stock_quantities": {"type": "selection"}})
+            }
+            ("fields_get", false) => json!({}),
+            _ => json!([{"id": 1}]),
+        };
+        return (200, body);
+    }
+    if model == "pos.session"
+        || (model != "res.users.apikeys" && warehouse.lacks.contains("base.group_system"))
+    {
         return error(
             403,
             "odoo.exceptions.AccessError",

@@ -1,6 +1,7 @@
 //! Promise: a poll says which units are free, and leaves out those that the ledger commits with their orders.
 
 use channels::ParseResult;
+use channels::kits::{Kit, Product};
 use channels::poll::RecordsPage;
 use serde_json::{Value, json};
 use types::erp::{ErpFact, FreeStock, OpenMove};
@@ -8,7 +9,8 @@ use types::fact::Fact;
 use types::limits::OPEN_MOVES_MAX;
 
 use super::database::{settings, tree};
-use crate::odoo::parser::stock::{self, StockLists};
+use crate::odoo::parser::stock::{self, Deduction, StockLists};
+use crate::odoo::parser::tills::{self, TillLists};
 use crate::odoo::parser::{MoveSettings, poll};
 
 const STOCK: u64 = 8;
@@ -20,8 +22,12 @@ const CUSTOMERS: u64 = 5;
 
 /// Parses products, quants, expired quants and open moves.
 pub(super) fn read(lists: [Value; 4], settings: &MoveSettings) -> RecordsPage {
+    read_after(Deduction::Reserved, lists, settings)
+}
+
+fn read_after(deduction: Deduction, lists: [Value; 4], settings: &MoveSettings) -> RecordsPage {
     let [products, quants, expired, moves] = lists.map(|list| list.to_string());
-    stock::read(&StockLists { products, quants, expired, moves }, settings).unwrap()
+    stock::read(&StockLists { products, quants, expired, moves, deduction }, settings).unwrap()
 }
 
 /// A move whose demand is reserved.
@@ -39,14 +45,26 @@ fn open(id: u64, reference: &str, units: i64) -> OpenMove {
 
 /// The free stock at `main`. A quant has units and reserved units. The second is expired.
 fn free(quants: &[(f64, f64)], moves: &[Value], is_active: bool) -> FreeStock {
+    free_after(Deduction::Reserved, quants, moves, is_active)
+}
+
+fn free_after(
+    deduction: Deduction,
+    quants: &[(f64, f64)],
+    moves: &[Value],
+    is_active: bool,
+) -> FreeStock {
     let quants = (1..).zip(quants).map(|(id, (units, reserved))| {
         json!({ "id": id, "product_id": 33, "location_id": STOCK, "quantity": units, "reserved_quantity": reserved,
             "write_date": "2026-11-20 15:00:00" })
     });
     let products = json!([{ "id": 33, "is_storable": true, "active": is_active }]);
     let settings = MoveSettings { tree: tree(&[(PACKING, STOCK)]), ..settings() };
-    let mut page =
-        read([products, quants.collect(), json!([{ "id": 2 }]), json!(moves)], &settings);
+    let mut page = read_after(
+        deduction,
+        [products, quants.collect(), json!([{ "id": 2 }]), json!(moves)],
+        &settings,
+    );
     let ParseResult::Facts(facts) = page.records.pop().unwrap().understood else { panic!("none") };
     let [Fact::Erp(ErpFact::OnHand { rows, .. })] = &facts[..] else { panic!("{facts:?}") };
     rows.iter().find(|row| row.location == "main").unwrap().free.clone().unwrap()
@@ -141,4 +159,75 @@ fn long_lists_are_bounded_and_keep_their_units() {
         (found.incoming.len(), found.incoming[OPEN_MOVES_MAX].units),
         (OPEN_MOVES_MAX + 1, 10)
     );
+}
+
+/// A master's free stock at `main`.
+fn unpromised(quants: &[(f64, f64)], moves: &[Value]) -> FreeStock {
+    free_after(Deduction::Demand(Vec::new()), quants, moves, true)
+}
+
+// A confirmed delivery takes its units before it reserves them. A move to another shelf does not.
+#[test]
+fn a_master_deducts_unreserved_demand() {
+    let moves = [
+        step(1, (STOCK, CUSTOMERS), 9.0, &json!({ "quantity": 2.0 })),
+        step(2, (STOCK, CUSTOMERS), 3.0, &json!({ "quantity": 0.0, "sale_line_id": 7 })),
+        step(3, (STOCK, PACKING), 8.0, &json!({ "quantity": 1.0 })),
+    ];
+    // Two of the reserved units are expired.
+    let quants = [(30.0, 1.0), (6.0, 2.0)];
+    let reservations = vec![open(1, "WH/1", 2), open(3, "WH/3", 1)];
+    let pushed =
+        FreeStock { units: 29.into(), reservations, expired: 4.into(), ..FreeStock::default() };
+    assert_eq!(free(&quants, &moves, true), pushed);
+    let master = FreeStock { units: 19.into(), promised: vec![open(1, "WH/1", 7)], ..pushed };
+    assert_eq!(unpromised(&quants, &moves), master);
+    let negative = unpromised(&[(-4.0, 0.0)], &moves);
+    assert_eq!((negative.units.floor(), negative.promised_units()), (0, 7));
+}
+
+// Each step of a route has the whole demand.
+#[test]
+fn a_route_is_deducted_once() {
+    let link = |id: u64, ends: (u64, u64), reserved: f64| {
+        step(id, ends, 5.0, &json!({ "quantity": reserved, "move_dest_ids": [id + 1] }))
+    };
+    let (pick, pack, ship) = ((STOCK, PACKING), (PACKING, PACKING), (PACKING, CUSTOMERS));
+    for reserved in [0.0, 2.0, 5.0] {
+        let pushed = json!({ "quantity": reserved, "location_final_id": CUSTOMERS });
+        for moves in [
+            vec![link(1, pick, reserved), link(2, ship, 0.0)],
+            vec![link(1, pick, reserved), link(2, pack, 0.0), link(3, ship, 0.0)],
+            vec![step(1, pick, 5.0, &pushed)],
+            vec![link(1, (STOCK, INPUT), reserved), link(2, (INPUT, CUSTOMERS), 0.0)],
+            vec![
+                link(1, (STOCK, INPUT), reserved),
+                link(2, (INPUT, PACKING), 0.0),
+                link(3, ship, 0.0),
+            ],
+            vec![link(1, (VENDORS, PACKING), 5.0), link(2, ship, reserved)],
+        ] {
+            let found = unpromised(&[(20.0, reserved)], &moves);
+            let listed = found.taken().floor() + found.promised_units();
+            assert_eq!((found.units.floor(), listed), (15, 5), "{moves:?}");
+        }
+    }
+}
+
+// A kit has no stock of its own, and a refund of an earlier session is not on hand yet.
+#[test]
+fn till_sales_count_by_component_and_less_their_refunds() {
+    let lines = [(1, 1, 33, 3), (2, 1, 40, 2), (3, 1, 33, -1), (4, 2, 33, -4), (5, 3, 33, 9)];
+    let lines = lines.map(|(id, order, product, units)| {
+        json!({ "id": id, "order_id": order, "product_id": product, "qty": units })
+    });
+    let orders = [1, 2].map(|id| json!({ "id": id, "session_id": [id, "POS"] }));
+    let [lines, orders, tills, operations] =
+        [json!(lines), json!(orders), json!([]), json!([])].map(|list| list.to_string());
+    let product = |id: &str| Product { listing: id.into(), sku: None };
+    let kit = Kit { product: product("40"), parts: Ok([(product("33"), 2.0)].into()) };
+    let sales = tills::read(&TillLists { lines, orders, tills, operations }, &[kit]).unwrap();
+    let found = free_after(Deduction::Demand(sales), &[(20.0, 0.0)], &[], true);
+    let sold = OpenMove { id: "pos.session/1".into(), reference: "POS".into(), units: 6 };
+    assert_eq!((found.units.floor(), found.reservations), (14, vec![sold]));
 }

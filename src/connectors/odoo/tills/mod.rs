@@ -166,3 +166,6 @@ impl Odoo {
 fn no_records() -> Bytes {
     Bytes::from_static(b"[]")
 }
+
+#[cfg(test)]
+mod tests;
