@@ -19,8 +19,9 @@ pub trait Erp: Send + Sync {
     /// Returns true if its stock lacks sales of tills that the key may not read.
     async fn hides_till_sales(&self) -> Result<bool, ApiError>;
 
-    /// Brings a delivery in step with its order. A call may be cut short and repeated, and two nodes may make it at once.
-    async fn deliver(&self, plan: &DeliveryPlan) -> Result<Delivered, ApiError>;
+    /// Brings some deliveries in step with their orders, and returns one outcome for each, in their order.
+    /// A call may be cut short and repeated, and two nodes may make it at once.
+    async fn deliver(&self, plans: &[DeliveryPlan]) -> Result<Vec<Delivered>, ApiError>;
 
     /// Those of these deliveries that the ERP does not have.
     async fn missing_deliveries(&self, names: &[String]) -> Result<Vec<String>, ApiError>;

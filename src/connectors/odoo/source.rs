@@ -80,8 +80,8 @@ impl Erp for OdooSource {
         self.0.odoo.hides_till_sales().await
     }
 
-    async fn deliver(&self, plan: &DeliveryPlan) -> Result<Delivered, ApiError> {
-        self.0.deliver(plan).await
+    async fn deliver(&self, plans: &[DeliveryPlan]) -> Result<Vec<Delivered>, ApiError> {
+        self.0.deliver(plans).await
     }
 
     async fn missing_deliveries(&self, names: &[String]) -> Result<Vec<String>, ApiError> {

@@ -535,7 +535,7 @@ codes! {
         "In {channel}, the delivery orders of {orders:order} wait for a person<, such as {first}>.", "";
     DeliveriesLate = deliveries_late(channel): ShopWarning, Warning, OpenChannel,
         "Delivery orders in {channel} are late.",
-        "They are tried again automatically.";
+        "They are tried again automatically. Check the load and the error log of its server.";
     DeliveriesWhilePushed = deliveries_while_pushed(channel): ShopWarning, Warning, StopPushes,
         "No delivery orders are created in {channel} while quantities are pushed, because each shipment would count twice there.",
         "Switch its pushes off.";

@@ -92,7 +92,7 @@ pub enum NoteKind {
         /// True if a node is down, or was lately removed or restored.
         is_node_lost: bool,
     },
-    /// A delivery failed.
+    /// Deliveries have been due for minutes. The text has their number, and the last error.
     DeliveriesLate,
     /// No deliveries are made, because quantities are pushed.
     DeliveriesWhilePushed,

@@ -87,6 +87,28 @@ async fn each_order_makes_one_delivery_through_kills_and_lost_answers() {
     assert_eq!((odoo.available("MUG"), odoo.pushes().len()), (Some(18), 0));
 }
 
+// Each order of a batch must get its own outcome, and one that waits must not hold up the others.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_burst_is_delivered_around_an_order_that_waits() {
+    let seller = open().await;
+    let [store, odoo] = &seller.shops[..] else { panic!("two shops") };
+    let skus = ["MUG", "MUG", "JUG", "MUG", "MUG", "MUG"];
+    let mut orders: Vec<u64> = skus.iter().map(|sku| store.sell_one(sku, 2).unwrap()).collect();
+    orders.remove(2);
+    for order in &orders {
+        moves_are(odoo, *order, &[("assigned", 2.0)]).await;
+    }
+    for order in &orders {
+        store.ship(*order).unwrap();
+    }
+    for order in &orders {
+        moves_are(odoo, *order, &[("done", 2.0)]).await;
+    }
+    seller.reports("odoo", "\"deliveries_waiting\":1").await;
+    agree(seller.node()).await;
+    shows(store, &[("MUG", 10)]).await;
+}
+
 // The order and the warehouse both change a delivery. Each unit must leave the ledger and Odoo once.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_delivery_follows_its_order_and_the_warehouse() {

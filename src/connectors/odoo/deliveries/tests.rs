@@ -1,6 +1,9 @@
 //! The writes that a delivery gets, with responses in the form of Odoo 19's.
 
+use std::sync::Arc;
+
 use marketplace::fake::{Fake, FakeRequest, reply_with};
+use parking_lot::Mutex;
 
 use super::*;
 use crate::odoo::parser::MoveSettings;
@@ -66,6 +69,15 @@ fn respond(asked: &FakeRequest, moves: &[Value], reserved: &Value) -> Value {
     }
 }
 
+fn erp(fake: &Fake) -> OdooErp {
+    let settings =
+        OdooSettings { base_url: fake.url.clone(), key: "key".into(), database: None, login: None };
+    let locations = [(MAIN, "main".into()), (NORTH, "north".into())].into();
+    let move_settings =
+        MoveSettings { locations, customers: [2].into(), ..MoveSettings::default() };
+    OdooErp::new(Odoo::of_version(settings, 19), move_settings)
+}
+
 /// Works on a delivery of an archived product. Returns the changes of moves and the created ones, and why it waits.
 async fn run(
     moves: Vec<Value>,
@@ -77,15 +89,9 @@ async fn run(
         std::future::ready(reply_with(200, respond(&asked, &moves, &reserved).to_string()))
     })
     .await;
-    let settings =
-        OdooSettings { base_url: fake.url.clone(), key: "key".into(), database: None, login: None };
-    let locations = [(MAIN, "main".into()), (NORTH, "north".into())].into();
-    let move_settings =
-        MoveSettings { locations, customers: [2].into(), ..MoveSettings::default() };
     let (name, sent, due) = (NAME.into(), sent.into(), due.into());
     let plan = DeliveryPlan { name, due, sent, ..DeliveryPlan::default() };
-    let done =
-        OdooErp::new(Odoo::of_version(settings, 19), move_settings).deliver(&plan).await.unwrap();
+    let done = erp(&fake).deliver(&[plan]).await.unwrap().remove(0);
     let commands = fake.asked().into_iter().flat_map(|asked| {
         let asked = asked.json();
         let fields = if asked["vals"].is_null() { &asked["vals_list"][0] } else { &asked["vals"] };
@@ -152,4 +158,82 @@ async fn parts_of_units_are_delivered_as_odoo_keeps_them() {
     assert_eq!(shipped, [json!([1, 1, { "quantity": 0.13, "picked": true }])]);
     let moves = vec![moved(1, MAIN, "done", 0.13), moved(2, MAIN, "assigned", 0.12)];
     assert_eq!(run(moves, json!([]), &eighths(0), &eighths(1)).await, (Vec::new(), String::new()));
+}
+
+/// An Odoo that creates and validates the transfers of orders for one mug. `obstacle` may give a call another status,
+/// and the call then changes nothing, unless it creates transfers: another node has made those.
+async fn changing(obstacle: fn(&str, &Value) -> Option<u16>) -> Fake {
+    let moves = Arc::new(Mutex::new(Vec::<Value>::new()));
+    Fake::start(move |asked: FakeRequest| {
+        let (mut moves, body) = (moves.lock(), asked.json());
+        let method = asked.target.rsplit('/').next().unwrap();
+        let status = obstacle(method, &body);
+        for transfer in body["vals_list"].as_array().into_iter().flatten() {
+            let mut new = moved(u64::try_from(moves.len()).unwrap() + 1, MAIN, "assigned", 1.0);
+            new["origin"] = transfer["name"].clone();
+            moves.push(new);
+        }
+        if method == "button_validate" && status.is_none() {
+            let ids = body["ids"].as_array().unwrap();
+            for one in moves.iter_mut().filter(|one| ids.contains(&one["id"])) {
+                one["state"] = json!("done");
+            }
+        }
+        let response = respond(&asked, &moves, &json!([])).to_string();
+        std::future::ready(reply_with(status.unwrap_or(200), response))
+    })
+    .await
+}
+
+fn plans(count: usize, sent: &[DeliveryLine], shipped: i64) -> Vec<DeliveryPlan> {
+    let plan = |order: usize| DeliveryPlan {
+        name: format!("stockraft/shop/{order}"),
+        due: vec![line("main", 1, shipped)],
+        sent: sent.into(),
+        ..DeliveryPlan::default()
+    };
+    (1..=count).map(plan).collect()
+}
+
+// With 18 calls for each delivery, a slow Odoo falls behind at six orders a minute.
+#[tokio::test]
+async fn a_batch_shares_its_calls() {
+    let fake = changing(|_, _| None).await;
+    let (erp, shipped) = (erp(&fake), plans(20, &[line("main", 1, 0)], 1));
+    erp.deliver(&plans(20, &[], 0)).await.unwrap();
+    let done = erp.deliver(&shipped).await.unwrap();
+    assert_eq!(done.iter().filter(|one| one.sent == [line("main", 1, 1)]).count(), 20);
+    let calls = fake.asked().len();
+    assert!(calls <= 3 * 20, "{calls}");
+    erp.deliver(&shipped).await.unwrap();
+    let reads = |asked: &FakeRequest| {
+        asked.target.ends_with("search_read") || asked.target.ends_with("fields_get")
+    };
+    assert!(fake.asked()[calls..].iter().all(reads), "a repeated batch changes nothing");
+}
+
+// Odoo validates no transfer of a call if it refuses one, or responds with a dialog about one.
+#[tokio::test]
+async fn only_the_bad_orders_of_a_batch_wait() {
+    for (count, expected) in [(3, vec![2]), (5, vec![2, 4])] {
+        let fake = changing(|method, body| {
+            let ids = body["ids"].as_array()?;
+            let is_validated = |id: u64| method == "button_validate" && ids.contains(&json!(id));
+            if is_validated(4) { Some(422) } else { is_validated(2).then_some(200) }
+        })
+        .await;
+        let done = erp(&fake).deliver(&plans(count, &[], 1)).await.unwrap();
+        for (order, one) in (1..).zip(done) {
+            assert_eq!(one.waits.is_some(), expected.contains(&order), "{one:?}");
+            assert_eq!(one.sent == [line("main", 1, 1)], one.waits.is_none(), "{one:?}");
+        }
+    }
+}
+
+// The refusal of a second transfer with the same name would ask a person for help.
+#[tokio::test]
+async fn a_delivery_that_another_node_has_just_made_stays_due() {
+    let fake = changing(|method, _| (method == "create").then_some(422)).await;
+    let done = erp(&fake).deliver(&plans(1, &[], 0)).await.unwrap().remove(0);
+    assert_eq!((done.sent, done.waits), (Vec::new(), None));
 }

@@ -166,8 +166,9 @@ impl Week {
             sent: delivery.sent,
             ..DeliveryPlan::default()
         };
-        self.erp.deliver(&plan).await.unwrap();
-        let done = self.erp.deliver(&plan).await.unwrap();
+        let plans = std::slice::from_ref(&plan);
+        self.erp.deliver(plans).await.unwrap();
+        let done = self.erp.deliver(plans).await.unwrap().remove(0);
         assert_eq!((&done.sent, &done.waits), (&due, &None));
         let ParseResult::Facts(mut facts) = done.record.understood else { panic!("{done:?}") };
         if let Fact::Erp(ErpFact::Copy { version, .. }) = &mut facts[0] {
