@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 
 use super::ask::{fetch, fetch_at_most};
-use super::output::{Rows, cell, headings, show, table};
+use super::output::{Rows, cell, headings, print_warning, show, table};
 use super::{CommandError, NodeAddress, one_of};
 use base::terminal::print_error;
 use client::{ApiResponse, calls};
@@ -124,6 +124,7 @@ pub(super) async fn run(command: OrderCommand) -> Result<(), CommandError> {
             show(&target, &all, |all| {
                 table!(&all.items, [sku, shipped, restocked, sellable, damaged])
             });
+            print_warning(all.items.iter().find_map(|item| item.warning.as_deref()));
             Ok(())
         }
         OrderCommand::Close { channel, numbers, outcome, target } => {

@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{NodeAddress, Output};
-use base::terminal::{print_line, steers};
+use base::terminal::{print_error, print_line, steers};
 
 /// Rows of cells. An empty row ends a table, and the next table has its own column widths.
 pub(super) type Rows = Vec<Vec<String>>;
@@ -35,6 +35,13 @@ pub(super) fn headings(names: &[&str]) -> Vec<String> {
 /// A text without control characters, because a terminal would obey those in a user's text.
 pub(super) fn line(text: &str) -> String {
     text.replace(steers, "\u{fffd}")
+}
+
+/// Prints the warning of a response, if it has one.
+pub(super) fn print_warning(warning: Option<&str>) {
+    if let Some(warning) = warning {
+        print_error(&line(warning));
+    }
 }
 
 /// A value as a cell.

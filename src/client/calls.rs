@@ -20,7 +20,7 @@ use model::changes::{
 };
 use model::channel_test::{ChannelRecording, ChannelTest, ChannelTestRequest};
 use model::channels::{
-    ChannelDetails, ChannelPlaces, Decided, DecidedDrifts, DriftDetails, DriftsDecision,
+    ChannelDetails, ChannelPlaces, Decided, DecidedDrifts, DriftDetails, DriftsDecision, ErpPage,
     PauseRequestBody, PushRequest, PushSwitch, RefusedListing, StockDifference,
 };
 use model::checkout::{CheckoutDetails, CheckoutPairing};
@@ -171,6 +171,7 @@ operations! {
     PUT "/v1/channels/{channel}/consent" end_consent(channel: &str) body: &PastedConsent => ConsentState;
     POST "/v1/channels/{channel}/count" take_opening_count(channel: &str) => ChannelDetails;
     GET "/v1/channels/{channel}/differences" list_differences(channel: &str) => ListPage<StockDifference>;
+    GET "/v1/channels/{channel}/page" get_erp_page(channel: &str) => ErpPage;
     POST "/v1/channels/{channel}/drifts" decide_drifts(channel: &str) body: &DriftsDecision => DecidedDrifts;
     GET "/v1/channels/{channel}/export" export_channel(channel: &str) => RawFile;
     GET "/v1/channels/{channel}/failures" list_failures(channel: &str) => ListPage<RefusedListing>;

@@ -10,9 +10,16 @@ use types::erp::{DeliveryLine, RecordMarks};
 
 use crate::api::ApiError;
 
+/// The pages in which people work in an ERP.
+#[async_trait]
+pub trait ErpPages {
+    /// The path of the document with this name, or else of the product with this id, or else of the inventory.
+    async fn page(&self, document: Option<&str>, product: Option<&str>) -> String;
+}
+
 /// The calls that only an ERP has.
 #[async_trait]
-pub trait Erp: Send + Sync {
+pub trait Erp: ErpPages + Send + Sync {
     /// All kits.
     async fn kits(&self) -> Result<Vec<Kit>, ApiError>;
 

@@ -43,7 +43,7 @@ pub(crate) enum Reply {
     Parts(String),
     /// An action has succeeded.
     Done(Done),
-    /// A download.
+    /// A download, or a redirect to another site.
     File(Response),
 }
 
@@ -84,6 +84,12 @@ impl Done {
     /// Offers the action that takes this one back.
     pub(crate) fn undo(self, action: String) -> Self {
         Self { offer: Some(Offer { label: "Undo".into(), action }), ..self }
+    }
+
+    /// Adds the API's warning.
+    pub(crate) fn warn(self, warning: Option<String>) -> Self {
+        let Some(warning) = warning else { return self };
+        Self { text: format!("{}\nWarning: {warning}.", self.text), ..self }
     }
 
     /// Leads to another page.

@@ -134,6 +134,9 @@ pub struct Preview {
     pub listings: Vec<ListingEffect>,
     /// For policies and very many SKUs: the SKUs that were examined.
     pub sample: Option<u64>,
+    /// Set if an ERP's quantity will replace this change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 /// A SKU or a location that the ledger does not know.
@@ -309,6 +312,9 @@ pub struct IncomingGoods {
     pub units: i64,
     /// Up to 50 of the SKUs, each with its incoming units.
     pub products: Vec<OrderedProduct>,
+    /// The ERP in which to receive them, because it is the master of their stock.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub master: Option<String>,
 }
 
 /// The filter of the incoming goods.
@@ -398,6 +404,9 @@ pub struct Undone {
     pub repeated: bool,
     /// For a dry run: what the undo would do.
     pub preview: Option<Preview>,
+    /// Set if an ERP's quantity will replace this change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 named_enum! { ReceiptUnits { Arrived = "arrived", Expected = "expected" } }

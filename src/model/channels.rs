@@ -101,6 +101,26 @@ pub struct ErpDetails {
     /// True while a resync reads its orders and recreates its deliveries. `opening` follows.
     #[serde(default)]
     pub resyncing: bool,
+    /// True if its quantities replace the stock on hand.
+    #[serde(default)]
+    pub master: bool,
+}
+
+/// The subject of a page in an ERP.
+#[derive(Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ErpPageQuery {
+    /// The name of a transfer, or of its purchase order.
+    pub reference: Option<String>,
+    /// The SKU of a product.
+    pub sku: Option<String>,
+}
+
+/// A page in an ERP.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct ErpPage {
+    #[schema(example = "https://erp.example/web#model=product.product&id=93&view_type=form")]
+    pub url: String,
 }
 
 /// How often a channel is polled, and why.
@@ -301,7 +321,7 @@ pub struct DriftDetails {
     pub units: i64,
     /// When a reading found the difference.
     pub since: String,
-    /// The ledger's location, if it is a difference from the stock on hand in an ERP. Nothing overwrites that.
+    /// The ledger's location, if it is a difference from the stock on hand in an ERP.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub location: Option<String>,
     /// The likely cause of such a difference, with its fix. For a shop, the reason why its edit was not accepted.
@@ -316,6 +336,9 @@ pub struct DriftDetails {
     /// Missing units that stay off sale on all channels until the decision.
     #[serde(default)]
     pub withheld: i64,
+    /// True if the level follows the ERP, so that a decision is optional.
+    #[serde(default)]
+    pub followed: bool,
 }
 
 /// A choice of drifts.
@@ -349,6 +372,9 @@ pub struct DecidedDrifts {
     /// All changes that the decision made.
     #[serde(default)]
     pub changes: Vec<u64>,
+    /// Set if an ERP's quantity will replace this change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 /// Stock of which an ERP has another quantity on hand or free than the ledger, or whose count in the ERP is not taken yet.
@@ -364,11 +390,18 @@ pub struct StockDifference {
     pub since: String,
     /// `counting`: the ledger takes the ERP's quantity within some polls. `undecided`: no push overwrites it.
     /// `overruled`: the ledger's quantity counts, and is pushed if pushes are on. `reserved`: both have the same units on
-    /// hand, and the ERP has reserved some for an order that the ledger does not count.
+    /// hand, and the ERP has reserved some for an order that the ledger does not count. `shipped`: shops have shipped units
+    /// that the ERP still has, and these stay deducted.
     #[schema(value_type = String)]
     pub status: OpenEnum<DifferenceStatus>,
     /// The likely cause, with its fix.
     pub cause: String,
+    /// The change of the ledger's units once the ERP becomes their master, after connecting or the switch to 0.5.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub change: Option<i64>,
+    /// The id of its drift, if one is listed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drift: Option<String>,
 }
 
 /// Whether quantities are pushed to a channel.
@@ -388,9 +421,12 @@ pub struct Decided {
     /// `accepted`: the ledger was adjusted. `rejected`: it stays as it is.
     #[schema(value_type = String)]
     pub status: OpenEnum<DriftDecision>,
+    /// Set if an ERP's quantity will replace this change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 named_enum! { BreakerStatus { Closed = "closed", HalfOpen = "half-open", Open = "open" } }
-named_enum! { DifferenceStatus { Counting = "counting", Undecided = "undecided", Overruled = "overruled", Reserved = "reserved" } }
+named_enum! { DifferenceStatus { Counting = "counting", Undecided = "undecided", Overruled = "overruled", Reserved = "reserved", Shipped = "shipped" } }
 named_enum! { EditTreatment { Accept = "accept", Ask = "ask", Overwrite = "overwrite" } }
 named_enum! { DriftDecision { Accepted = "accepted", Rejected = "rejected" } }

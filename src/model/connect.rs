@@ -246,6 +246,9 @@ pub struct OpeningDetails {
     pub different: u64,
     /// The first 1,000 of these, the largest difference first.
     pub differences: Vec<ShopLevel>,
+    /// For an ERP without pushes: the counted levels that will take its quantity, unless the source is `ledger`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaced: Option<u64>,
 }
 
 /// The choice of the opening count.

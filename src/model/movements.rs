@@ -142,7 +142,7 @@ pub struct MovementResult {
     /// For a count that was applied where units are committed: the orders that hold them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub open_orders: Option<CountedOrders>,
-    /// For a count that was applied at a location which a feed or an ERP manages: what becomes of it. Otherwise, the
+    /// Set if a feed or an ERP will replace the movement, or will differ from it. Otherwise, the
     /// location that another spelling was taken for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,

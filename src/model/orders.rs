@@ -204,6 +204,15 @@ pub struct ReturnDetails {
     /// The units that people have taken as sellable, and as damaged.
     pub sellable: i64,
     pub damaged: i64,
+    /// The ERP that is the master of this stock. Record the return there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub master: Option<String>,
+    /// Set for the SKU that was just taken back, if that ERP's quantity will replace the return.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
+    /// The name of the order's delivery order in an ERP.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub document: Option<String>,
 }
 
 /// How to close an order.

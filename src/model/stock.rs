@@ -49,6 +49,9 @@ pub struct StockDetails {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(value_type = BTreeMap<String, BTreeMap<String, i64>>)]
     pub quotas: BTreeMap<String, BTreeMap<u64, i64>>,
+    /// The ERP whose quantity replaces the stock on hand, by location.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub masters: BTreeMap<String, String>,
     /// The parts of `reserved` that an ERP does not call free. Left out if there are none, and at a past time for a
     /// location that has changed since.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -103,6 +106,18 @@ impl StockDetails {
         self.location_kinds.get(location).is_some_and(|role| role.read_only)
     }
 
+    /// The ERP that is the master of its stock at a location.
+    #[must_use]
+    pub fn master_at(&self, location: &str) -> Option<&String> {
+        self.masters.get(location)
+    }
+
+    /// Returns true if it has stock only where an ERP is the master.
+    #[must_use]
+    pub fn has_only_masters(&self) -> bool {
+        !self.locations.is_empty() && self.locations.keys().all(|at| self.masters.contains_key(at))
+    }
+
     /// The shortfall without backorders; 0 before the first count.
     #[must_use]
     pub fn oversold(&self) -> i64 {
@@ -121,11 +136,11 @@ pub struct BlockedUnits {
     /// The ERP.
     pub channel: String,
     pub units: i64,
-    /// `reserved` without a sales order, `expired`, `archived`, `other` (parts of units, and further reservations), or
+    /// `reserved` (or promised) without a sales order, `expired`, `archived`, `other` (parts of units, and further reservations), or
     /// `unexplained`: the ERP has fewer units, or an order that the ledger does not count.
     #[schema(value_type = String)]
     pub reason: OpenEnum<BlockedReason>,
-    /// The ERP's name of the document for which they are reserved.
+    /// The ERP's name of the document for which they are reserved or promised.
     pub reference: Option<String>,
 }
 

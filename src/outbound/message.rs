@@ -3,6 +3,7 @@
 use config::NotifyConfig;
 use model::attention::{AttentionItem, AttentionList};
 use model::changes::ChangeDetails;
+use model::channels::DriftDetails;
 use model::errors::worded;
 use model::labels::labelled;
 use model::stock::StockDetails;
@@ -22,7 +23,7 @@ pub struct Message<'a> {
     pub(crate) ending: String,
 }
 
-/// The sold-out products, the low products or the accepted edits of a digest.
+/// The sold-out products, the low products or the edits of a digest.
 pub struct DigestSection<T> {
     /// Their number.
     pub count: usize,
@@ -99,17 +100,21 @@ impl<'a> Message<'a> {
         }
     }
 
-    /// The digest of low stock, sold-out stock and accepted edits.
+    /// The digest of low stock, sold-out stock and edits in shops.
     #[must_use]
     pub fn digest(
         config: &NotifyConfig,
         out: &DigestSection<StockDetails>,
         low: &DigestSection<StockDetails>,
         edits: &DigestSection<ChangeDetails>,
+        reverted: &DigestSection<DriftDetails>,
     ) -> Self {
         let mut text = out.lines("Sold out", stock_line);
         text.extend(low.lines("Low stock", stock_line));
         text.extend(edits.lines("Accepted edits", |change| edit_line(config, change)));
+        text.extend(reverted.lines("Edits that were set back to the ERP's quantity", |drift| {
+            format!("{} in {}: {:+}", drift.sku, drift.channel, drift.units)
+        }));
         let edited = if edits.count > 0 { ", and accepted edits" } else { "" };
         let link = config.console_url.as_ref().map(|url| format!("{url}/console/reorder"));
         let ending = format!(

@@ -189,7 +189,7 @@ chapter("add Odoo, and verify the result", async () => {
   await fill({ "Address of Odoo": settings["api.base_url"], "API key": settings["api.token"] });
   await field("How does Odoo get the orders").selectOption("deliveries");
   await press("Check and connect");
-  await click(field("Take all of the shop's quantities, and overwrite mine"));
+  await click(field("Follow the quantities of odoo"));
   await goLive("odoo");
   await retail.shows({ "TEAPOT-IRON": 10, "APRON-LINEN": 18 });
   retail.type("sell APRON-LINEN 1");

@@ -58,6 +58,29 @@ test("the locations and settings of a shop", async () => {
   await sees(guest, "Your role cannot map these locations.");
 });
 
+// A receipt or a count in the console would never reach Odoo.
+async function worksInOdoo(node, page) {
+  await page.goto("stock/sku?sku=SIM-001");
+  const link = await page.getByRole("link", { name: "Change in odoo" }).evaluate((anchor) => anchor.href);
+  assert.equal(await page.getByLabel("On hand of SIM-001").count(), 0);
+  const response = await page.request.get(link, { maxRedirects: 0 });
+  assert.match(response.headers().location, /\/web#model=product\.product&id=\d+&view_type=form$/);
+
+  const movements = ["incoming", "adjustment"].map((kind) => ({ id: kind, kind, sku: "SIM-001", quantity: 3, reference: "P7" }));
+  await node.api("POST", "/v1/movements", { movements });
+  await page.goto("receive");
+  await sees(page, /P7.*Receive in odoo/);
+  assert.equal(await page.getByRole("button", { name: /All arrived|Show the differences/ }).count(), 0);
+  await has(node, "on_hand", { main: 4 });
+  for (const [decision, main] of [["Reject selected", 7], ["Accept selected", 4]]) {
+    await page.goto("channels/differences?channel=odoo");
+    await inspect(page, "erp-differences");
+    await page.getByLabel("Select SIM-001").check();
+    await press(page, decision);
+    await has(node, "on_hand", { main });
+  }
+}
+
 test("a second warehouse of Odoo goes on sale", async () => {
   const node = await Node.found();
   const odoo = await Shop.start("odoo", "--items", "1", "--quantity", "4", "--place", "30");
@@ -68,6 +91,7 @@ test("a second warehouse of Odoo goes on sale", async () => {
   await eventually(async () => assert.equal((await node.api("GET", "/v1/orders?status=all")).items.length, 1));
 
   const page = await open(node);
+  await worksInOdoo(node, page);
   await page.goto("channels/channel?channel=odoo");
   await page.getByRole("link", { name: "Locations" }).click();
   await page.getByLabel("Or a new location").fill("North hall");

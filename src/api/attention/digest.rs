@@ -1,15 +1,17 @@
-//! The content of the digest of low stock, sold-out stock and accepted edits. `notify` sends it.
+//! The content of the digest of low stock, sold-out stock and edits in shops. `notify` sends it.
 
 use std::cmp::Reverse;
 
 use state::changes::ChangeKind;
-use state::limits::DAY_MS;
+use state::limits::{DAY_MS, HOUR_MS};
 use state::{Data, Key, Millis};
 
 use crate::AdminApi;
+use crate::channels::drifts;
 use crate::http::view;
 use crate::stock::search::holds;
 use model::changes::ChangeDetails;
+use model::channels::DriftDetails;
 use model::stock::{StockCondition, StockDetails};
 use node::replica::Frozen;
 use outbound::message::DigestSection;
@@ -18,10 +20,30 @@ use outbound::message::DigestSection;
 const NAMED_MAX: usize = 50;
 /// A digest's time is committed after it is sent. The next one looks back this much further, for the edits in between.
 const OVERLAP_MS: Millis = 30_000;
+/// A drift has the time of its reading, and is listed only once no order explains it.
+const DRIFT_DELAY_MS: Millis = HOUR_MS;
 
-/// The accepted edits since the last digest that are not undone, newest first. The first digest covers a day.
+/// The start of the time that a digest covers. The first digest covers a day.
+fn start(data: &Data, last: Option<Millis>) -> Millis {
+    last.map_or(data.now.saturating_sub(DAY_MS), |at| at.saturating_sub(OVERLAP_MS))
+}
+
+/// The edits since the last digest that were set back to an ERP's quantity.
+pub(super) fn reverted(data: &Data, last: Option<Millis>) -> DigestSection<DriftDetails> {
+    let since = start(data, last).saturating_sub(DRIFT_DELAY_MS);
+    let mut found: Vec<_> = data.drifts.by_listing().entries().iter().collect();
+    found.retain(|(id, drift)| drift.since >= since && drifts::is_reverted(data, id));
+    found.sort_unstable_by_key(|(_, drift)| Reverse(drift.number));
+    let first = found
+        .iter()
+        .take(NAMED_MAX)
+        .map(|(id, drift)| drifts::details(data, &id.key, &id.sku, drift));
+    DigestSection { count: found.len(), first: first.collect() }
+}
+
+/// The accepted edits since the last digest that are not undone, newest first.
 pub(super) fn edits(data: &Data, last: Option<Millis>) -> DigestSection<ChangeDetails> {
-    let since = last.map_or(data.now.saturating_sub(DAY_MS), |at| at.saturating_sub(OVERLAP_MS));
+    let since = start(data, last);
     let recent = data.changes.by_id().iter().rev().take_while(|(_, change)| change.at >= since);
     let found = recent.filter(|(_, change)| {
         // All other movements come from an import, which has a hash of its content.

@@ -10,11 +10,12 @@ use state::sync::edits::EditMode;
 
 use super::findings::Findings;
 use super::items::{examples, named, product};
-use crate::channels::drifts::details;
+use crate::channels::drifts::{details, is_followed, is_reverted};
 use model::conditions::{Code, Condition};
 
 pub(super) fn list(found: &mut Findings, data: &Data) {
     let mut drifts: Vec<_> = data.drifts.by_listing().entries().iter().collect();
+    drifts.retain(|(id, _)| !is_followed(data, &id.key, &id.sku) && !is_reverted(data, id));
     drifts.sort_unstable_by_key(|(_, drift)| Reverse(drift.number));
     for shop in data.channels.keys() {
         let is_of_shop = |key: &ListingKey| key.channel() == shop && key.location().is_none();

@@ -119,7 +119,8 @@ fn levels(found: &mut Findings, data: &Data, warehouses: &Warehouses) {
     for (sku, stock) in data.stock.iter() {
         for (location, level) in stock.levels.iter() {
             if data.needs_count(&level) {
-                let condition = Condition::recount(product(data, sku), named(&location));
+                let erp = data.master_of(sku, &location).unwrap_or_default();
+                let condition = Condition::recount(product(data, sku), named(&location), erp);
                 found
                     .add(condition.keyed(format!("{sku}/{location}")).sku(sku).location(&location));
             }

@@ -7,7 +7,7 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `findings`, `items` | the list while it is made; its items and groups |
-//! | `oversold`, `orders`, `drifts`, `goods`, `doubled`, `letters`, `shops`, `pushes`, `waiting`, `servers` | the conditions that follow from the state |
+//! | `oversold`, `orders`, `drifts`, `goods`, `masters`, `doubled`, `letters`, `shops`, `pushes`, `waiting`, `servers` | the conditions that follow from the state |
 //! | `local`, `faults`, `reports` | those that only one node sees; their way to the others; their stored form |
 //! | `cut_off` | the channels whose orders no node can record |
 //! | `folding` | one alert for each fix |
@@ -26,6 +26,7 @@ mod hiding;
 pub(crate) mod items;
 mod letters;
 mod local;
+mod masters;
 pub(crate) mod notices;
 mod notify;
 mod orders;
@@ -134,6 +135,7 @@ pub(crate) async fn make(
     let mut views = audits::overview::views(admin, admin.read().state());
     views.retain(|view| channel.is_none() || view.channel.as_deref() == channel);
     let verification = Some(audits::overview::overview(&views).verification);
+    let awaits_masters = admin.read().state().before_0_5();
     let made = admin.read_state(move |frozen, history| {
         let data = &frozen.data;
         let traced = cache.oversold.lock().list(&mut found, &live, data, history, &short);
@@ -142,6 +144,10 @@ pub(crate) async fn make(
         cache.open_orders.lock().list(&mut found, data, &open);
         orders::one_sided(&mut found, data, &one_sided);
         drifts::list(&mut found, data);
+        masters::unrecorded_shipments(&mut found, data);
+        if awaits_masters {
+            masters::coming_changes(&mut found, data);
+        }
         goods::list(&mut found, data, &warehouses);
         audits::conditions::list(&mut found, data, &views);
         Ok((found, covered, letters::sort(data)))

@@ -311,8 +311,10 @@ impl<'a> Sender<'a> {
         let [out, low] =
             admin.read_state(move |frozen, _| Ok(super::digest::sections(&live, frozen))).await?;
         let edits = super::digest::edits(admin.read().state().data(), recipient.digest_at);
-        if out.count + low.count + edits.count > 0 {
-            match self.send(&Message::digest(&admin.config.notify, &out, &low, &edits)).await {
+        let reverted = super::digest::reverted(admin.read().state().data(), recipient.digest_at);
+        if out.count + low.count + edits.count + reverted.count > 0 {
+            let message = Message::digest(&admin.config.notify, &out, &low, &edits, &reverted);
+            match self.send(&message).await {
                 Some(Ok(())) => commit(admin, name, RecipientEvent::Sent(Vec::new())).await?,
                 Some(Err(reason)) => return self.commit_failure(recipient, reason).await,
                 None => return Ok(()),

@@ -63,6 +63,7 @@ pub(super) fn list(
     check.removal();
     check.locations(admin);
     check.erp();
+    super::masters::drifts(found, state, name);
     super::waiting::list(found, data, name, state.waiting_units(name));
     for condition in checkout::conditions(data, name, found.now) {
         found.add(condition);
@@ -253,7 +254,7 @@ impl ShopCheck<'_> {
             self.found.add(Condition::erp_resyncing(name));
         }
         let waiting =
-            erp::details(self.state, self.channel).map_or(0, |erp| erp.deliveries_waiting);
+            erp::details(self.state, name, self.channel).map_or(0, |erp| erp.deliveries_waiting);
         let first =
             if waiting > 0 { self.state.orders_in(OrderSet::DeliveryWaits).next() } else { None };
         if let Some(first) = first.and_then(|(_, order)| order.get().delivery) {

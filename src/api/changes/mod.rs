@@ -204,20 +204,24 @@ pub(super) async fn undo(
         return Err(Problem::forbidden("this needs the scope write".into()));
     }
     let (id, repeated) = (change.id, change.undo.is_some());
-    let undone = if repeated {
-        Undone { change, dry_run, repeated, preview: None }
-    } else if dry_run {
+    let mut undone = Undone { change, dry_run, repeated, preview: None, warning: None };
+    // Only a rehearsal shows which levels the undo changes.
+    let has_master =
+        |state: &state::State| state.data().channels.keys().any(|name| state.is_master(name));
+    let is_rehearsed = dry_run || has_master(admin.read().state());
+    if !repeated && is_rehearsed {
+        let command = Command::Change { step: ChangeStep::Undo(id), token: token.clone() };
         let rehearsed = admin.rehearse(move |rehearsal| {
-            rehearsal.apply(Command::Change { step: ChangeStep::Undo(id), token })?;
-            let preview = Some(rehearsal.preview());
-            let undo = find(rehearsal.data(), &id.to_string())?.undo;
-            Ok(Undone { change: ChangeDetails { undo, ..change }, dry_run, repeated, preview })
+            rehearsal.apply(command)?;
+            Ok((rehearsal.preview(), find(rehearsal.data(), &id.to_string())?.undo))
         });
-        rehearsed.await?
-    } else {
+        let (preview, undo) = rehearsed.await?;
+        undone.warning.clone_from(&preview.warning);
+        (undone.change.undo, undone.preview) = (undo, dry_run.then_some(preview));
+    }
+    if !repeated && !dry_run {
         admin.step(ChangeStep::Undo(id), token).await?;
-        let change = find(admin.read().state().data(), &id.to_string())?;
-        Undone { change, dry_run, repeated, preview: None }
-    };
+        undone.change = find(admin.read().state().data(), &id.to_string())?;
+    }
     Ok(Json(undone))
 }

@@ -13,6 +13,7 @@ use state::{Command, Data, Id, Reply, Stamp, State};
 
 use super::rejection;
 use crate::http::view::{count, nearest};
+use crate::stock::location_kinds::master_warning;
 use crate::{AdminApi, Problem};
 use base::clock::now_ms;
 use base::text::counted;
@@ -201,6 +202,11 @@ impl Sums {
             let previous = previous.as_ref();
             let more = level.incoming() - previous.map_or(0, Level::incoming);
             self.incoming = self.incoming.saturating_add(more);
+            if preview.warning.is_none()
+                && (more > 0 || level.on_hand != previous.map_or(0, |old| old.on_hand))
+            {
+                preview.warning = before.master_of(sku, &location).as_deref().map(master_warning);
+            }
             let more = level.committed - previous.map_or(0, |old| old.committed);
             self.committed = self.committed.saturating_add(more);
             let (before, after) = (previous.map_or(0, |old| old.on_hand), level.on_hand);

@@ -17,6 +17,7 @@ use super::erp;
 use crate::http::extract::{Json, Path, Query};
 use crate::http::propose::requester;
 use crate::http::view;
+use crate::stock::location_kinds::{master, master_warning};
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
 use model::channels::{
@@ -91,7 +92,7 @@ pub(crate) fn details(data: &Data, key: &ListingKey, sku: &str, drift: &Drift) -
         .map(|(channel, listing)| channel.sources_of(listing));
     let of_erp = key.location().and_then(|location| {
         let level = data.level(sku, location)?;
-        Some(erp::cause(&level, level.compared_with(channel)?))
+        Some(erp::drift_cause(&level, level.compared_with(channel)?, drift.units))
     });
     let accepts = data.edit_mode(channel) == EditMode::Accept;
     let uncertainty = drift
@@ -110,8 +111,43 @@ pub(crate) fn details(data: &Data, key: &ListingKey, sku: &str, drift: &Drift) -
         sells_from: sources.unwrap_or_default().to_vec(),
         available: sources.map(|sources| data.available_in(sku, sources)),
         withheld: data.withheld(key, sku),
+        followed: is_followed(data, key, sku),
         listing: if key.is_first() { None } else { listing.map(|listing| listing.spec.id) },
     }
+}
+
+/// Returns true for the drift of a level that follows its ERP.
+pub(crate) fn is_followed(data: &Data, key: &ListingKey, sku: &str) -> bool {
+    key.location().is_some_and(|location| data.master_of(sku, location).is_some())
+}
+
+/// The master at each location that a shop's listing sells from.
+fn masters(data: &Data, id: &ListingId) -> Vec<Option<String>> {
+    let listing = data.listing(id.key.channel(), &id.key.name(&id.sku));
+    let listed = data.channels.get(id.key.channel()).zip(listing.as_ref());
+    let sources = listed.map(|(channel, listing)| channel.sources_of(listing));
+    sources.unwrap_or_default().iter().map(|at| master(data, &id.sku, at)).collect()
+}
+
+/// Returns true if a shop's edit needs no decision: it was set back, and an ERP would replace it anyway.
+pub(crate) fn is_reverted(data: &Data, id: &ListingId) -> bool {
+    let ListingId { key, sku } = id;
+    if key.location().is_some() || data.withheld(key, sku) > 0 || data.kept(key, sku) > 0 {
+        return false;
+    }
+    let masters = masters(data, id);
+    !masters.is_empty() && masters.iter().all(Option::is_some)
+}
+
+/// The warning for accepting the shops' drifts that `is_accepted` selects.
+fn warning(admin: &AdminApi, is_accepted: impl Fn(&ListingId, &Drift) -> bool) -> Option<String> {
+    let replica = admin.read();
+    let data = replica.state().data();
+    let drifts = data.drifts.by_listing().entries().iter();
+    let accepted =
+        drifts.filter(|(id, drift)| id.key.location().is_none() && is_accepted(id, drift));
+    let erp = accepted.flat_map(|(id, _)| masters(data, id)).flatten().next();
+    erp.as_deref().map(master_warning)
 }
 
 /// Drifts without a decision, oldest first.
@@ -192,12 +228,14 @@ async fn decide(
     id: String,
     accept: bool,
 ) -> Result<Json<Decided>, Problem> {
-    let change = RequestedChange::Decide { drift: number(&id)?, accept };
+    let drift = number(&id)?;
+    let warning = warning(admin, |_, listed| accept && listed.number == drift);
+    let change = RequestedChange::Decide { drift, accept };
     let status = if accept { DriftDecision::Accepted } else { DriftDecision::Rejected };
     admin
         .change_once(headers, &[b"drift", id.as_bytes(), status.name().as_bytes()], change)
         .await?;
-    Ok(Json(Decided { id, status: status.into() }))
+    Ok(Json(Decided { id, status: status.into(), warning }))
 }
 
 /// Accepts a drift: the channel was correct, and the ledger's stock at its location is adjusted by the drift's units.
@@ -234,6 +272,8 @@ pub(crate) async fn accept(
 }
 
 /// Rejects a drift: the ledger is correct, and nothing is moved.
+///
+/// A level that follows an ERP gets its replaced quantity back. It keeps that difference, and stays listed as a drift.
 #[utoipa::path(post, path = "/v1/drifts/{id}/reject", operation_id = "reject_drift",
     tag = "channels", params(("id" = String, Path),
         ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
@@ -257,11 +297,17 @@ async fn decide_selected(
     let (token, accept) = (requester(headers, &[])?.token, decision.accept);
     admin.barrier().await?;
     let mut open = Vec::new();
-    for (_, drift) in admin.read().state().data().drifts.of_shop(&decision.channel) {
-        let stays = drift.number > decision.through
-            || (accept && drift.edits.uncertainty == Some(EditUncertainty::Implausible));
-        if selected.contains(&drift.number) && !stays {
-            open.push(drift.number);
+    {
+        let replica = admin.read();
+        let data = replica.state().data();
+        for (ListingId { key, sku }, drift) in data.drifts.by_listing().entries().iter() {
+            let stays = drift.number > decision.through
+                || key.channel() != decision.channel
+                || (key.location().is_some() && !is_followed(data, key, sku))
+                || (accept && drift.edits.uncertainty == Some(EditUncertainty::Implausible));
+            if selected.contains(&drift.number) && !stays {
+                open.push(drift.number);
+            }
         }
     }
     let mut indices = Vec::new();
@@ -282,7 +328,7 @@ async fn decide_selected(
 ///
 /// The adjustments are one change, which can be undone. With `only`, each is a change of its own, and a repeated request
 /// does not name these again. The listings are not read again. A drift stays if it is implausibly large, is of a kit, or if
-/// its listing has shown yet another difference. An ERP's stock is not concerned.
+/// its listing has shown yet another difference. Of an ERP, `only` can select the levels that follow it.
 #[utoipa::path(post, path = "/v1/channels/{channel}/drifts", operation_id = "decide_drifts",
     tag = "channels", params(("channel" = String, Path),
         ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
@@ -297,6 +343,12 @@ pub(crate) async fn decide_all(
     admin.check_channel(&channel)?;
     let content = format!("drifts\0{channel}\0{through}\0{accept}");
     let decision = ShopDecision { channel: channel.clone(), through: number(&through)?, accept };
+    let warning = warning(&admin, |id, drift| {
+        accept
+            && id.key.channel() == channel
+            && drift.number <= decision.through
+            && only.as_ref().is_none_or(|ids| ids.contains(&drift.number.to_string()))
+    });
     let mut changes = Vec::new();
     if let Some(ids) = only {
         let selected = ids.iter().map(|id| number(id)).collect::<Result<BTreeSet<_>, _>>()?;
@@ -319,5 +371,10 @@ pub(crate) async fn decide_all(
     let data = replica.state().data();
     changes.retain(|index| data.changes.by_id().contains_key(index));
     let change = if changes.len() == 1 { changes.first().copied() } else { None };
-    Ok(Json(DecidedDrifts { left: data.drifts.of_shop(&channel).count(), change, changes }))
+    Ok(Json(DecidedDrifts {
+        left: data.drifts.of_shop(&channel).count(),
+        change,
+        changes,
+        warning,
+    }))
 }

@@ -9,6 +9,7 @@ use state::channel::Channel;
 use state::erp::{DatabaseStage, DifferenceCause};
 use state::ledger::{Comparison, Level};
 use state::links::catalogue::CatalogueRequest;
+use state::listing::{ListingId, ListingKey};
 use state::order::OrderSet;
 use state::{Command, Data};
 
@@ -17,7 +18,9 @@ use crate::http::extract::{Json, Path, Query};
 use crate::http::view;
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
-use model::channels::{ChannelDetails, DifferenceStatus, ErpDetails, StockDifference};
+use model::channels::{
+    ChannelDetails, DifferenceStatus, ErpDetails, ErpPage, ErpPageQuery, StockDifference,
+};
 use model::page::{ListPage, Paging};
 use types::errors;
 
@@ -29,7 +32,7 @@ const COUNTED_MAX: usize = 10_000;
 const TAKEN_WITHIN: Duration = Duration::from_secs(25);
 
 /// The work of a channel, if it is an ERP.
-pub(crate) fn details(state: &state::State, channel: &Channel) -> Option<ErpDetails> {
+pub(crate) fn details(state: &state::State, name: &str, channel: &Channel) -> Option<ErpDetails> {
     let count = |set| state.order_index().ranks(set, None).take(COUNTED_MAX).count();
     let count = |set| if channel.erp.delivers { count(set) } else { 0 };
     channel.definition.shows_on_hand().then(|| ErpDetails {
@@ -39,12 +42,23 @@ pub(crate) fn details(state: &state::State, channel: &Channel) -> Option<ErpDeta
         opening: channel.erp.opening.is_some(),
         restored: matches!(channel.erp.database.stage, DatabaseStage::Restored(_)),
         resyncing: channel.erp.database.is_resyncing(),
+        master: state.is_master(name),
     })
 }
 
 /// The likely cause of the difference between a level and an ERP, with its fix.
 pub(crate) fn cause(level: &Level, compared: &Comparison) -> String {
     let channel = &compared.channel;
+    if let Some(followed) = compared.followed {
+        if followed.kept != 0 {
+            return format!(
+                "the ERP's quantity was rejected, so the stock here stays {:+} from it: to end that, accept the drift or count there",
+                followed.kept.floor()
+            );
+        } else if compared.others.is_empty() {
+            return "the next reading of the ERP sets the stock here".into();
+        }
+    }
     match level.difference_cause() {
         DifferenceCause::Uncounted => errors::never_counted(channel),
         DifferenceCause::OnlyInLedger(units) => format!(
@@ -61,6 +75,24 @@ pub(crate) fn cause(level: &Level, compared: &Comparison) -> String {
                 .into()
         }
     }
+}
+
+/// The cause of a level's drift of so many units.
+pub(super) fn drift_cause(level: &Level, compared: &Comparison, units: i64) -> String {
+    if compared.followed.is_some() && !compared.is_listed {
+        format!(
+            "the ERP's quantity has changed the stock here by {units:+}: to take that back, reject the drift"
+        )
+    } else {
+        cause(level, compared)
+    }
+}
+
+/// The change of a level when an ERP becomes its master, unless that is none.
+pub(crate) fn coming_change(data: &Data, level: &Level) -> Option<i64> {
+    let erp = data.channels.get(level.compared.as_ref()?.channel.as_str())?;
+    let units = (level.exact_on_hand() + level.change_by_master(erp)).floor() - level.on_hand;
+    (units != 0 && !erp.definition.pushes).then_some(units)
 }
 
 /// The newest settings of a channel. A changed connection reaches this node's running config only a moment later.
@@ -92,10 +124,36 @@ fn check(admin: &AdminApi, name: &str) -> Result<(), Problem> {
     }
 }
 
+/// The address of a page in an ERP.
+///
+/// It is that of the document if the ERP finds one, or else of the product, or else of the inventory.
+#[utoipa::path(get, path = "/v1/channels/{channel}/page", operation_id = "get_erp_page",
+    tag = "channels", params(("channel" = String, Path), ErpPageQuery),
+    responses((status = 200, body = ErpPage), (status = 404, body = Problem),
+        (status = 422, description = "it is no ERP, or this node lacks its settings", body = Problem)))]
+pub(crate) async fn page(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+    Query(ErpPageQuery { reference, sku }): Query<ErpPageQuery>,
+) -> Result<Json<ErpPage>, Problem> {
+    check(&admin, &name)?;
+    let no_api = || Problem::unprocessable("no_api", "this server lacks the address of the ERP");
+    let settings = admin.config.channel(&name).ok_or_else(no_api)?;
+    let (source, api) = settings.source().zip(settings.api.as_ref()).ok_or_else(no_api)?;
+    let product = sku.and_then(|sku| {
+        let replica = admin.read();
+        let data = replica.state().data();
+        data.listed_on(&name, data.sku_named(&sku)).next().map(|(_, listing)| listing.get().spec.id)
+    });
+    let erp = source.erp().ok_or_else(no_api)?;
+    let path = erp.page(reference.as_deref(), product.as_deref()).await;
+    Ok(Json(ErpPage { url: format!("{}{path}", api.base_url.trim_end_matches('/')) }))
+}
+
 /// The stock on hand, or the free stock, that differs between an ERP and the ledger, as of the last poll.
 ///
-/// A difference may be a movement that is still to be reported. One that lasts for 3 minutes is a drift. A page examines
-/// a bounded number of SKUs, so it may be short or empty and still have a `next`.
+/// A difference may be a movement that is still to be reported. With pushes, one that lasts for 3 minutes is a drift. A page
+/// examines a bounded number of SKUs, so it may be short or empty and still have a `next`.
 #[utoipa::path(get, path = "/v1/channels/{channel}/differences", operation_id = "list_differences",
     tag = "channels", params(("channel" = String, Path), Paging),
     responses((status = 200, body = ListPage<StockDifference>), (status = 404, body = Problem),
@@ -112,7 +170,9 @@ pub(crate) async fn differences(
         let mut items = Vec::new();
         for (examined, (rank, sku, stock)) in (1..).zip(frozen.data.stock.ranked(after)) {
             let levels = stock.levels.iter();
-            items.extend(levels.filter_map(|(at, level)| difference(&name, sku, &at, &level)));
+            items.extend(
+                levels.filter_map(|(at, level)| difference(&frozen.data, &name, sku, &at, &level)),
+            );
             if items.len() >= limit || examined == SCANNED_MAX {
                 return Ok(ListPage { items, next: Some(rank.to_string()) });
             }
@@ -122,43 +182,55 @@ pub(crate) async fn differences(
     page.await.map(Json)
 }
 
-fn difference(channel: &str, sku: &str, location: &str, level: &Level) -> Option<StockDifference> {
+fn difference(
+    data: &Data,
+    channel: &str,
+    sku: &str,
+    location: &str,
+    level: &Level,
+) -> Option<StockDifference> {
     let compared = level.compared_with(channel)?;
-    let erp = level.erp.as_deref().filter(|erp| erp.channel == channel);
-    if compared.on_hand == level.on_hand
-        && let Some(erp) = erp
-        && let Some(since) = erp.unexplained_since
-        && erp.unexplained() > 0
-    {
-        return Some(StockDifference {
+    let row = |status: DifferenceStatus, since: state::Millis, cause: String| {
+        let id = ListingId { key: ListingKey::of_location(channel, location), sku: sku.into() };
+        StockDifference {
             sku: sku.into(),
             location: location.into(),
             ledger: level.on_hand,
             erp: compared.on_hand,
             since: rfc3339(since),
-            status: DifferenceStatus::Reserved.into(),
-            cause: format!(
-                "the ERP has {} free, {} fewer than the known orders leave, and these are off sale: look at its reservations",
-                erp.free.units,
-                erp.unexplained()
-            ),
-        });
+            status: status.into(),
+            cause,
+            change: coming_change(data, level),
+            drift: data.drifts.by_listing().get(&id).map(|drift| drift.number.to_string()),
+        }
+    };
+    let is_rejected = compared.followed.is_some_and(|followed| followed.kept != 0);
+    let is_same = compared.on_hand == level.on_hand && !is_rejected;
+    if is_same
+        && let Some(erp) = level.erp.as_deref().filter(|erp| erp.channel == channel)
+        && let Some(since) = erp.unexplained_since
+        && erp.unexplained() > 0
+    {
+        let cause = format!(
+            "the ERP has {} free, {} fewer than the known orders leave, and these are off sale: look at its reservations",
+            erp.free.units,
+            erp.unexplained()
+        );
+        return Some(row(DifferenceStatus::Reserved, since, cause));
     }
     let status = match compared {
         Comparison { counted: Some(_), .. } => DifferenceStatus::Counting,
-        Comparison { on_hand, .. } if *on_hand == level.on_hand => return None,
-        Comparison { is_disputed: false, units, .. } if *units != 0 => DifferenceStatus::Overruled,
+        _ if is_same => return None,
+        _ if is_rejected => DifferenceStatus::Overruled,
+        Comparison { followed: Some(_), others, .. } if !others.is_empty() => {
+            DifferenceStatus::Shipped
+        }
+        Comparison { followed: None, is_disputed: false, units, .. } if *units != 0 => {
+            DifferenceStatus::Overruled
+        }
         _ => DifferenceStatus::Undecided,
     };
-    Some(StockDifference {
-        sku: sku.into(),
-        location: location.into(),
-        ledger: level.on_hand,
-        erp: compared.on_hand,
-        since: rfc3339(compared.since),
-        status: status.into(),
-        cause: cause(level, compared),
-    })
+    Some(row(status, compared.since, cause(level, compared)))
 }
 
 /// Takes the quantities of an ERP as the opening count.

@@ -39,7 +39,7 @@ use types::errors;
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: list, get, pushes::failures, manage::missing, erp::differences, drifts::list,
         allocation::policies, explain::explain, places::get, listings::list, catalogue::get,
-        catalogue::list, checkout::get, checkout::plugin::get;
+        catalogue::list, checkout::get, checkout::plugin::get, erp::page;
     Admin: checkout::pair;
     Write: places::put, listings::post, catalogue::put, catalogue::read, catalogue::unlink, put,
         pushes::pause, pushes::resume, manage::add, manage::edit, manage::close, manage::open,
@@ -232,7 +232,7 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
             webhook_delay_ms: pace.webhooks.delay_ms,
             unreadable_webhooks: pace.webhooks.unreadable,
         }),
-        erp: erp::details(state, channel),
+        erp: erp::details(state, name, channel),
         catalogue: Some(crate::channels::catalogue::details(state, name)),
         checkout: checkout::details(state.data(), name),
         notes: conditions.iter().map(AttentionItem::note).collect(),

@@ -149,6 +149,8 @@ pub(crate) fn stock(data: &Data, index: u64, sku: &str) -> Option<StockDetails> 
     let Description { name, barcode, picture } = data.description(sku);
     let roles = locations.keys().map(|at| (at.clone(), location_kinds::role(data, at)));
     let location_kinds = roles.filter(|(_, role)| role.kind != LocationType::Own).collect();
+    let master = |at: &String| Some((at.clone(), data.master_of(sku, at)?.to_string()));
+    let masters = locations.keys().filter_map(master).collect();
     let listed = channels.keys().flat_map(|channel| off_sale::of_listings(data, channel, sku));
     let unfound = locations.keys().filter_map(|at| off_sale::of_level(data, sku, at));
     let off_sale = listed.chain(unfound).collect();
@@ -169,6 +171,7 @@ pub(crate) fn stock(data: &Data, index: u64, sku: &str) -> Option<StockDetails> 
         total,
         locations,
         quotas,
+        masters,
         blocked: blocked(stock),
         off_sale,
         channels,

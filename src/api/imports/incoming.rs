@@ -154,6 +154,9 @@ pub(super) async fn list(
         for_each(&frozen.data, |sku, location, reference, units| {
             let sum = sums.entry((reference, location.clone())).or_default();
             (sum.lines, sum.units) = (sum.lines + 1, sum.units.saturating_add(units));
+            if sum.master.is_none() {
+                sum.master = frozen.data.master_of(sku, location).map(Into::into);
+            }
             if sum.products.len() < PRODUCTS_MAX {
                 let name = frozen.data.description(sku).name;
                 sum.products.push(OrderedProduct { sku: sku.to_string(), name, units });

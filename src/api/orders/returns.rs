@@ -2,15 +2,32 @@
 
 use axum::extract::State;
 use axum::http::HeaderMap;
+use state::Data;
 use state::command::ApiRequest;
 use state::command::reply::RequestOutcome;
+use state::order::Order;
 use state::stock::returns::{ReturnTotals, ReturnedGoods};
 
 use super::timeline::named_order;
 use crate::http::extract::{Json, Path};
+use crate::stock::location_kinds::{master, master_warning};
 use crate::{AdminApi, Problem};
 use model::orders::{ReturnDetails, ReturnRequest};
 use model::page::ListPage;
+
+/// The ERP that is the master of the stock from which an order took a SKU.
+fn master_of_goods(data: &Data, order: &Order, sku: &str) -> Option<String> {
+    let is_same = |own: &String| data.sku_named(own) == sku;
+    let lines = order.lines.iter().filter(|(_, line)| line.sku.as_ref().is_some_and(is_same));
+    for (id, line) in lines {
+        for (location, _) in order.places.get(id).cloned().unwrap_or_default().by_location(line) {
+            if let Some(erp) = master(data, sku, &location) {
+                return Some(erp);
+            }
+        }
+    }
+    None
+}
 
 /// The shipped and the returned units of each SKU of an order.
 #[utoipa::path(get, path = "/v1/orders/{channel}/{order}/returns", operation_id = "list_returns", tag = "deliveries",
@@ -26,6 +43,9 @@ pub(super) async fn list(
         let ReturnTotals { shipped, restocked, sellable, damaged } = totals;
         ReturnDetails {
             name: data.description(&sku).name,
+            master: master_of_goods(data, &order, &sku),
+            warning: None,
+            document: order.delivery.as_ref().map(|delivery| delivery.name.clone()),
             sku,
             shipped,
             restocked,
@@ -53,13 +73,20 @@ pub(super) async fn take(
     crate::stock::skus::check(&request.sku, [])
         .map_err(|reason| Problem::unprocessable("too_long", reason))?;
     let content = serde_json::to_vec(&(&channel, &order, &request)).unwrap_or_default();
+    let sku = admin.sku(&request.sku);
     let goods = ReturnedGoods {
-        sku: admin.sku(&request.sku),
+        sku: sku.clone(),
         sellable: request.sellable.into(),
         damaged: request.damaged.into(),
     };
-    match admin.submit(&headers, &content, ApiRequest::Return(order_id, goods)).await?.1 {
-        RequestOutcome::Changed(Err(reason)) => Err(Problem::unprocessable("rejected", reason)),
-        _ => list(State(admin), Path((channel, order))).await,
+    let (_, outcome) =
+        admin.submit(&headers, &content, ApiRequest::Return(order_id, goods)).await?;
+    if let RequestOutcome::Changed(Err(reason)) = outcome {
+        return Err(Problem::unprocessable("rejected", reason));
     }
+    let Json(mut page) = list(State(admin), Path((channel, order))).await?;
+    for taken in page.items.iter_mut().filter(|item| item.sku == sku) {
+        taken.warning = taken.master.as_deref().map(master_warning);
+    }
+    Ok(Json(page))
 }

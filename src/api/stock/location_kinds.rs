@@ -40,6 +40,22 @@ pub(crate) fn role(data: &Data, location: &str) -> LocationRole {
     }
 }
 
+/// The ERP that is the master of a SKU's stock at a location, or of one of its components.
+pub(crate) fn master(data: &Data, sku: &str, location: &str) -> Option<String> {
+    let location = data.location_named(location);
+    data.stocked_parts(sku)
+        .iter()
+        .find_map(|(part, _)| data.master_of(part, location))
+        .map(Into::into)
+}
+
+/// The warning for a change of stock that has a master.
+pub(crate) fn master_warning(erp: &str) -> String {
+    format!(
+        "{erp} is the master of this stock, so its quantity will replace yours: record the change in {erp}"
+    )
+}
+
 /// The warning for a count at a location whose levels another system reports.
 pub(crate) fn count_warning(data: &Data, location: &str) -> Option<String> {
     Some(match data.manager_of(location)? {

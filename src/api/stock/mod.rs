@@ -72,9 +72,18 @@ pub(super) async fn get(
     } else {
         let replica = admin.read();
         let stock = view::stock(replica.state().data(), replica.index(), &sku);
-        stock.map(|stock| with_shortfall_reasons(replica.state(), stock))
+        stock.map(|mut stock| {
+            stock.masters.retain(|at, erp| is_mapped(&admin, replica.state().data(), erp, at));
+            with_shortfall_reasons(replica.state(), stock)
+        })
     };
     stock.map(Json).ok_or(missing)
+}
+
+/// Returns false if an ERP no longer has a warehouse at a location. The state does not know the mapping.
+fn is_mapped(admin: &AdminApi, data: &Data, erp: &str, location: &str) -> bool {
+    let config = admin.config.channel(erp);
+    config.is_none_or(|erp| erp.erp_locations().any(|at| data.location_named(at) == location))
 }
 
 /// Adds the reasons why a shortfall is no oversell. They need the indexes of the live state.

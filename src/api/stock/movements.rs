@@ -10,6 +10,7 @@ use state::limits::{NAME_LEN_MAX, REQUEST_MOVEMENTS_MAX};
 use state::{Data, MovementOutcome};
 
 use super::checks::{MovementChecks, implausible};
+use super::location_kinds::{count_warning, master, master_warning};
 use crate::http::extract::{Json, Query, RequestBody};
 use crate::{AdminApi, Problem, orders};
 use base::clock;
@@ -51,14 +52,15 @@ pub(crate) async fn post(
     let mut movements = Vec::with_capacity(ids.len());
     // The SKU and the location of each count.
     let mut counts = Vec::with_capacity(ids.len());
-    let (mut checks, mut notes) =
-        (MovementChecks::new(&admin, &request.movements).await?, Vec::new());
+    let mut checks = MovementChecks::new(&admin, &request.movements).await?;
+    let mut notes = Vec::new();
     for requested in request.movements {
         let replica = admin.read();
         let data = replica.state().data();
         let awaited = awaited_at(&requested, data);
         let mut checked = check(requested, awaited.as_deref().unwrap_or(&main), data);
-        notes.push(checked.as_mut().ok().and_then(|movement| checks.respell(movement)));
+        let spelling = checked.as_mut().ok().and_then(|movement| checks.respell(movement));
+        notes.push((checked.as_ref().ok().and_then(|movement| warning(data, movement)), spelling));
         if let Some(movement) = checked.as_ref().ok()
             && unless_large
         {
@@ -92,16 +94,13 @@ pub(crate) async fn post(
     let mut results: Vec<_> =
         ids.into_iter().zip(outcomes).map(|(id, outcome)| result(id, outcome)).collect();
     let mut budget = orders::COUNTED_TOGETHER_MAX;
-    for ((result, count), note) in results.iter_mut().zip(counts).zip(notes) {
-        if result.outcome == MovementStatus::Applied
-            && let Some((sku, location)) = count
-        {
+    for ((result, count), (managed, spelling)) in results.iter_mut().zip(counts).zip(notes) {
+        let is_applied = result.outcome == MovementStatus::Applied;
+        if is_applied && let Some((sku, location)) = count {
             result.open_orders =
                 orders::counted(admin.read().state(), &sku, &location, &mut budget);
-            result.warning =
-                super::location_kinds::count_warning(admin.read().state().data(), &location);
         }
-        result.warning = result.warning.take().or(note);
+        result.warning = if is_applied { managed.or(spelling) } else { spelling };
     }
     Ok((status, Json(MovementResults { results, index })).into_response())
 }
@@ -122,6 +121,20 @@ impl AdminApi {
             (index, RequestOutcome::Movements(outcomes)) => Ok((index, outcomes)),
             (_, response) => Err(Problem::internal(format!("unexpected answer {response:?}"))),
         }
+    }
+}
+
+/// The warning for a movement of stock that another system manages.
+fn warning(data: &Data, movement: &MovementRequest) -> Option<String> {
+    use MovementKind::{Adjustment, Incoming, Receipt, Return, Transfer};
+    let MovementRequest { kind, sku, location, to_location, count, .. } = movement;
+    if !matches!(kind, Adjustment | Incoming | Receipt | Return | Transfer) {
+        return None;
+    }
+    match std::iter::once(location).chain(to_location).find_map(|at| master(data, sku, at)) {
+        Some(erp) => Some(master_warning(&erp)),
+        None if count.is_some() => count_warning(data, location),
+        None => None,
     }
 }
 

@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 
 use crate::cli::ask::{fetch, fetch_all};
 use crate::cli::import::change::Consent;
-use crate::cli::output::{Rows, cell, show, table};
+use crate::cli::output::{Rows, cell, print_warning, show, table};
 use crate::cli::{CommandError, NodeAddress};
 use client::calls;
 use model::channels::{DriftDetails, DriftFilter, DriftsDecision};
@@ -22,7 +22,7 @@ pub(crate) enum DriftCommand {
         after_help = "Example:\n  stockraft drift accept 17\n  stockraft drift accept --channel woo --only 17,19,20"
     )]
     Accept(DecisionArgs),
-    /// Keeps the ledger's quantity, and closes the drift without a movement.
+    /// Keeps the ledger's quantity, or restores it if an ERP has replaced it.
     #[command(
         after_help = "Example:\n  stockraft drift reject 17\n  stockraft drift reject --channel woo --only 17,19,20"
     )]
@@ -76,6 +76,7 @@ pub(crate) async fn run(command: DriftCommand) -> Result<(), CommandError> {
     let call = if accept { calls::accept_drift(id) } else { calls::reject_drift(id) };
     let decided = fetch(&args.target, call).await?;
     show(&args.target, &decided, |decided| table!([decided], [id, status]));
+    print_warning(decided.warning.as_deref());
     Ok(())
 }
 
@@ -95,10 +96,9 @@ async fn decide_all(args: &DecisionArgs, accept: bool) -> Result<(), CommandErro
     let call = calls::list_drifts().query(&DriftFilter { channel: Some(channel.into()) });
     let mut drifts = fetch_all(target, call).await?;
     drifts.items.retain(|drift| only.is_empty() || only.contains(&drift.id));
-    let own = drifts
-        .items
-        .iter()
-        .filter(|response| response.channel == channel && response.location.is_none());
+    let own = drifts.items.iter().filter(|response| {
+        response.channel == channel && (response.location.is_none() || response.followed)
+    });
     if let Some(id) = only.iter().find(|id| !own.clone().any(|drift| drift.id == **id)) {
         return Err(CommandError::Operation(format!(
             "no listing of {channel:?} has the drift {id:?}: see `stockraft drift list`"
@@ -113,13 +113,14 @@ async fn decide_all(args: &DecisionArgs, accept: bool) -> Result<(), CommandErro
         cell(&response.available.map(|units| units.saturating_add(response.units)))
     });
     add_column(&mut preview, "if_accepted", after);
-    add_column(&mut preview, "location", own.map(|response| location(response)));
+    add_column(&mut preview, "location", own.clone().map(|response| location(response)));
     if consent.dry_run {
         show(target, &drifts, |_| preview);
         return Ok(());
     }
     consent.require(&preview, if accept { "Accept them all?" } else { "Reject them all?" })?;
-    let selection = (!only.is_empty()).then(|| only.clone());
+    let selection =
+        (!only.is_empty() || newest.followed).then(|| own.map(|drift| drift.id.clone()).collect());
     let decision = DriftsDecision { through: newest.id.clone(), accept, only: selection };
     let decided = fetch(target, calls::decide_drifts(channel, &decision)).await?;
     show(target, &decided, |decided| {
@@ -129,5 +130,6 @@ async fn decide_all(args: &DecisionArgs, accept: bool) -> Result<(), CommandErro
             table!([decided], [changes, left])
         }
     });
+    print_warning(decided.warning.as_deref());
     Ok(())
 }

@@ -31,7 +31,7 @@ async fn details(
 
 fn print(target: &NodeAddress, differences: &Differences) {
     show(target, differences, |all| {
-        table!(&all.items, [sku, location, ledger, erp, status, cause])
+        table!(&all.items, [sku, location, ledger, erp, status, change, drift, cause])
     });
 }
 

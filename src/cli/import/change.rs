@@ -121,6 +121,7 @@ fn warnings(preview: &Preview) -> impl Iterator<Item = String> {
         .flatten()
         .chain(sample)
         .chain(preview.outdated.clone())
+        .chain(preview.warning.clone())
         .chain(preview.large.iter().map(|reason| format!("large: {reason}")))
 }
 

@@ -3,7 +3,7 @@
 use clap::Args;
 
 use crate::cli::ask::{fetch, fetch_all};
-use crate::cli::output::{show, table};
+use crate::cli::output::{print_warning, show, table};
 use crate::cli::{CommandError, NodeAddress, import};
 use client::calls;
 use model::changes::ArrivalQuery;
@@ -24,9 +24,9 @@ pub(super) async fn run(args: IncomingArgs) -> Result<(), CommandError> {
     let IncomingArgs { arrived, location, target } = args;
     if let Some(reference) = arrived {
         let call = calls::receive_incoming().query(&ArrivalQuery { reference, location });
-        show(&target, &fetch(&target, call).await?, |response| {
-            import::receipt_lines(&response.lines)
-        });
+        let done = fetch(&target, call).await?;
+        show(&target, &done, |done| import::receipt_lines(&done.lines));
+        print_warning(done.preview.as_ref().and_then(|preview| preview.warning.as_deref()));
     } else {
         let all = fetch_all(&target, calls::list_incoming()).await?;
         show(&target, &all, |all| {

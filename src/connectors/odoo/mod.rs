@@ -10,6 +10,7 @@
 //! | `catalogue` | reads products |
 //! | `erp` | makes polls of these lists |
 //! | `deliveries` | makes and changes the deliveries of other channels' orders |
+//! | `pages` | finds the pages that the console links to |
 //! | `restore` | notices that the database was restored |
 //! | `quantities`, `quants` | set quantities by inventory adjustments |
 //! | `locations`, `places` | check the locations that the config names; list those of an Odoo |
@@ -20,6 +21,7 @@ mod connect;
 mod deliveries;
 mod erp;
 mod locations;
+mod pages;
 pub mod parser;
 mod places;
 pub mod quantities;

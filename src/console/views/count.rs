@@ -2,7 +2,9 @@
 
 use askama::Template;
 
+use super::channels::master::Masters;
 use super::{Route, files};
+use crate::filters;
 use crate::reply::{self, Outcome};
 use crate::visit::Visit;
 use client::calls;
@@ -14,10 +16,13 @@ pub(super) const ROUTES: &[Route] = routes![page "count" => page, page "count/sc
 struct CountPage<'a> {
     visit: &'a Visit,
     locations: Vec<String>,
+    masters: Masters,
 }
 
 async fn page(visit: &Visit) -> Outcome {
-    reply::page("Count", &CountPage { visit, locations: files::locations(visit).await? })
+    let locations = files::locations(visit).await?;
+    let masters = Masters::of(visit, &locations).await?;
+    reply::page("Count", &CountPage { visit, locations, masters })
 }
 
 /// Answers `scan.js`.

@@ -4,6 +4,7 @@ use askama::Template;
 use serde::Deserialize;
 use serde_json::json;
 
+use super::channels::master::Masters;
 use super::{changes, files};
 use crate::filters::{self, address, isolated};
 use crate::reply::{self, Done, Outcome, Rejection};
@@ -18,6 +19,7 @@ use model::reorder::{ReorderLine, ReorderQuery};
 struct PurchasePage<'a> {
     visit: &'a Visit,
     locations: Vec<String>,
+    masters: Masters,
     list: ListPage<ReorderLine>,
 }
 
@@ -33,10 +35,9 @@ pub(super) async fn page(visit: &Visit) -> Outcome {
     let query = ReorderQuery { limit: Some(files::ROWS_MAX), ..visit.input()? };
     let mut list = visit.fetch(calls::list_reorder().query(&query)).await?;
     list.items.retain(|line| line.to_order > 0);
-    reply::page(
-        "New purchase order",
-        &PurchasePage { visit, locations: files::locations(visit).await?, list },
-    )
+    let locations = files::locations(visit).await?;
+    let masters = Masters::of(visit, &locations).await?;
+    reply::page("New purchase order", &PurchasePage { visit, locations, masters, list })
 }
 
 pub(super) async fn create(visit: &Visit) -> Outcome {

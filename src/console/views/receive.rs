@@ -3,6 +3,7 @@
 use askama::Template;
 use serde::Deserialize;
 
+use super::channels::master::Masters;
 use super::{Route, changes, files};
 use crate::filters;
 use crate::reply::{self, Done, Outcome};
@@ -33,6 +34,7 @@ struct PageParams {
 struct ReceivePage<'a> {
     visit: &'a Visit,
     locations: Vec<String>,
+    masters: Masters,
     reference: String,
     order: Option<ReceiptDetails>,
     orders: ListPage<ReceiptSummary>,
@@ -45,9 +47,12 @@ async fn page(visit: &Visit) -> Outcome {
     let incoming = Paging { limit: Some(ORDERS), cursor: after };
     let order = visit.find(calls::get_receipt(&reference)).await?;
     let own = IncomingQuery { reference: order.as_ref().map(|order| order.reference.clone()) };
+    let locations = files::locations(visit).await?;
+    let masters = Masters::of(visit, &locations).await?;
     let page = ReceivePage {
         visit,
-        locations: files::locations(visit).await?,
+        locations,
+        masters,
         order,
         orders: visit.fetch(calls::list_receipts().query(&paging)).await?,
         incoming: visit.fetch(calls::list_incoming().query(&own).query(&incoming)).await?,
@@ -57,6 +62,11 @@ async fn page(visit: &Visit) -> Outcome {
 }
 
 impl ReceivePage<'_> {
+    /// The ERP in which the order's goods are received.
+    fn master(&self) -> Option<&String> {
+        self.incoming.items.iter().find_map(|goods| goods.master.as_ref())
+    }
+
     /// Returns true if goods are on their way that the lines of the order lack, as the other products of a transfer.
     fn has_unlisted(&self) -> bool {
         let lines = self.order.iter().flat_map(|order| &order.lines);

@@ -268,9 +268,9 @@ codes! {
     CopiesDiffer = copies_differ(order, others, products): Mismatch, Warning, OpenOrder,
         "Order {order} is the same sale as {others}, but has other products<: {products}>. The products of both are off sale.",
         "Give the orders the same products in their shops.";
-    Recount = recount(product, location): Mismatch, Warning, OpenSku,
+    Recount = recount(product, location, erp): Mismatch, Warning, OpenSku,
         "{product} may have a wrong quantity at {location}: an order was cancelled as out of stock, or an event could not be recorded exactly.",
-        "Count it. Units that were cancelled as out of stock stay off sale until then.";
+        "Count it< in {erp}>. Units that were cancelled as out of stock stay off sale until then.";
     DeliveryWaits = delivery_waits(delivery, order, products): ErpDelivery, Warning, OpenOrder,
         "The delivery order< {delivery}> for order {order} waits<: {products}>.",
         "Finish the delivery order in the ERP.";
@@ -519,9 +519,18 @@ codes! {
         "Updates change the inventory records of {channel}: shipments and receipts that it does not know become inventory adjustments \
          there.", "";
     ErpCompared = erp_compared(channel): ShopWarning, Info, None,
-        "{channel} is the master of its stock. It gets no quantities, and its stock is compared with the stock here.", "";
+        "{channel} is the master of its stock. It gets no quantities, and the stock here follows it.", "";
     ErpDelivers = erp_delivers(channel): ShopWarning, Info, None,
-        "The orders of the other shops become delivery orders in {channel}, and its stock is compared with the stock here.", "";
+        "The orders of the other shops become delivery orders in {channel}, and the stock here follows it.", "";
+    ErpWillReplace = erp_will_replace(channel, levels, products): Difference, Warning, ListDifferences,
+        "After the upgrade, {levels:stock level} will change to the quantity in {channel}: {products}.",
+        "If the stock here is right, correct it in {channel}, or reject its drift.",
+        "`stockraft channel compare CHANNEL` shows each change.";
+    ErpReplaced = erp_replaced(channel, levels): ShopWarning, Info, ListDifferences,
+        "{channel} has replaced the quantity of {levels:stock level}, or differs from it. The list of drifts has each.", "";
+    ErpLacksShipments = erp_lacks_shipments(channel): Difference, Warning, ListDifferences,
+        "{channel} still has units that shops shipped more than a day ago. They stay deducted here.",
+        "Record the shipments or count the products in {channel}. If its quantities are right, accept them.";
     ErpRestored = erp_restored(channel): ShopDown, Critical, Resync,
         "{channel} has lost records, as after a restore from a backup. Its sales and stock are no longer read, and it gets no \
          delivery orders.",

@@ -10,6 +10,7 @@ mod drifts;
 pub(crate) mod erp;
 mod large_answers;
 mod manage;
+mod master;
 mod moving;
 mod opening;
 mod places;

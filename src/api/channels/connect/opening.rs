@@ -15,6 +15,7 @@ use state::links::names::ItemId;
 use state::stock::Stock;
 use state::{Command, Data, Id};
 
+use crate::channels::erp::coming_change;
 use crate::http::extract::{Json, Path, Query};
 use crate::http::view::count;
 use crate::{AdminApi, Problem, imports};
@@ -184,6 +185,13 @@ fn shows_ledger(data: &Data, name: &str, channel: &Channel) -> bool {
         || channel.pushed.is_some() && data.connections.stage(name) == Stage::Done
 }
 
+/// Returns true for an ERP whose quantities replace the ledger's once it is connected.
+fn becomes_master(admin: &AdminApi, channel: &Channel) -> bool {
+    channel.definition.shows_on_hand()
+        && !channel.definition.pushes
+        && !admin.read().state().before_0_5()
+}
+
 /// The differences between a channel and the ledger.
 #[utoipa::path(get, path = "/v1/channels/{channel}/opening", operation_id = "get_opening", tag = "channels",
     params(("channel" = String, Path)),
@@ -194,6 +202,7 @@ pub(super) async fn get(
     Path(name): Path<String>,
 ) -> Result<Json<OpeningDetails>, Problem> {
     let channel = ready(&admin, &name)?;
+    let is_master = becomes_master(&admin, &channel);
     let details = admin.read_state(move |frozen, _| {
         let shows_ledger = shows_ledger(&frozen.data, &name, &channel);
         let mut details = OpeningDetails { shows_ledger, ..OpeningDetails::default() };
@@ -208,6 +217,11 @@ pub(super) async fn get(
         details.unknown_skus = unknown.by_ref().take(NAMED_MAX).map(ToString::to_string).collect();
         details.unknown = count(details.unknown_skus.len() + unknown.count());
         details.different = count(details.differences.len());
+        let levels =
+            details.differences.iter().filter_map(|row| frozen.data.level(&row.sku, &row.location));
+        let changes = levels.filter_map(|level| coming_change(&frozen.data, &level));
+        let replaced = is_master.then(|| count(changes.count()));
+        details.replaced = replaced;
         details.differences.sort_by_cached_key(|level| {
             (Reverse(level.ledger.map(|ledger| ledger.abs_diff(level.shop))), level.sku.clone())
         });
@@ -221,7 +235,8 @@ pub(super) async fn get(
 ///
 /// A shop's quantity becomes the available one, so the units of open orders come on top. That is a change, which can be
 /// undone. The polls of an ERP take its quantities for the levels that were never counted. After `shop` and `new`, a shop
-/// also gives the first count of each new product.
+/// also gives the first count of each new product. An ERP without pushes replaces counted levels too, unless `ledger` rejects
+/// its present differences.
 #[utoipa::path(post, path = "/v1/channels/{channel}/opening", operation_id = "choose_opening", tag = "channels",
     params(("channel" = String, Path), DryRun), request_body = OpeningChoice,
     responses((status = 200, body = Imported), (status = 404, body = Problem), (status = 422, body = Problem),
@@ -266,6 +281,8 @@ pub(crate) async fn post(
     if !dry_run {
         if channel.definition.shows_on_hand() && source != OpeningSource::Ledger {
             admin.change(&Command::TakeOpening { channel: name.clone() }).await?;
+        } else if becomes_master(&admin, &channel) {
+            admin.change(&Command::Overrule { channel: name.clone() }).await?;
         }
         let gives_counts = source != OpeningSource::Ledger
             && !channel.definition.shows_on_hand()

@@ -344,6 +344,12 @@ fn differences(name: &str, found: &OpeningDetails) -> Rows {
     let mut rows = vec![vec![format!(
         "{name} and the ledger: {different} quantities differ, {same} agree, {uncounted} have no count in the ledger yet"
     )]];
+    if let Some(levels) = found.replaced.filter(|levels| *levels > 0) {
+        rows.push(vec![format!(
+            "{} will change to the quantity in {name}, also with `new`. Only `ledger` keeps the differences",
+            base::text::counted(levels, "stock level")
+        )]);
+    }
     if *different > 0 {
         rows.push(Vec::new());
         rows.push(headings(&["sku", "location", "shop", "ledger"]));
@@ -364,9 +370,11 @@ async fn opening(args: &ConnectArgs, is_erp: bool) -> Result<bool, CommandError>
         print_error(&format!("{name} was live before, so its quantities are not counted again"));
         return Ok(true);
     } else if args.opening == Some(OpeningSource::Shop.into()) && found.different > 0 {
-        print_error(
-            "`--opening new` would keep the ledger's counts, and take the shop's only for the other SKUs",
-        );
+        if found.replaced.is_none() {
+            print_error(
+                "`--opening new` would keep the ledger's counts, and take the shop's only for the other SKUs",
+            );
+        }
         args.asking()
             .require(&rows, &format!("Overwrite the ledger's counts with those of {name}?"))?;
     } else {
@@ -374,7 +382,9 @@ async fn opening(args: &ConnectArgs, is_erp: bool) -> Result<bool, CommandError>
     }
     let source = match &args.opening {
         Some(source) => source.clone(),
-        None if args.asking().is_interactive() => questions::opening()?.as_str().into(),
+        None if args.asking().is_interactive() => {
+            questions::opening(found.replaced.is_some())?.as_str().into()
+        }
         None => return Ok(false),
     };
     let call = calls::choose_opening(&args.channel, &OpeningChoice { source: source.clone() });

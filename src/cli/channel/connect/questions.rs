@@ -74,7 +74,13 @@ pub(crate) fn choice(
     }
 }
 
-pub(super) fn opening() -> Result<String, CommandError> {
+pub(super) fn opening(is_master: bool) -> Result<String, CommandError> {
+    if is_master {
+        print_error(
+            "\nnew: follow the ERP's quantities\nledger: keep the present differences until you count in the ERP",
+        );
+        return choice("Opening count", &["ledger", "new"], Some("new"));
+    }
     print_error(
         "\nshop: take the shop's quantities as the count\nledger: keep the ledger's; SKUs that it never counted stay as \
          the shop has them, and are not kept in step\nnew: keep the ledger's, and take the shop's for SKUs that it never counted\n\

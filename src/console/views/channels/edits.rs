@@ -60,10 +60,10 @@ pub(super) async fn decide(visit: &Visit) -> Outcome {
     // A whole page, such as that of an import, becomes one change with one undo.
     let only = (selected.len() != rows).then_some(selected);
     let call = calls::decide_drifts(&channel, &DriftsDecision { through, accept, only });
-    let DecidedDrifts { left, change, changes } = visit.fetch(call).await?;
+    let DecidedDrifts { left, change, changes, warning } = visit.fetch(call).await?;
     let done =
         if changes.is_empty() { "The stock stays as it is." } else { "The edits are recorded." };
     let left = (left > 0).then(|| format!(" Still to decide: {}.", counted(left, "edit")));
-    let done = Done::new(format!("{done}{}", left.unwrap_or_default()));
+    let done = Done::new(format!("{done}{}", left.unwrap_or_default())).warn(warning);
     Ok(crate::views::changes::undoable(done, change).into())
 }

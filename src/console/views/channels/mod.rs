@@ -1,6 +1,6 @@
 //! The pages of the shops: their state, and the buttons that stop selling or updating. `connect` leads a new shop to its
 //! opening count, `link` links its listings, and `live` lets it be told its quantities. `backorders` lists those that sell at 0.
-//! `places` maps its locations, and `test` tries the connection.
+//! `places` maps its locations, and `test` tries the connection. `master` has the pages about an ERP's stock.
 
 mod backorders;
 mod checkout;
@@ -9,6 +9,7 @@ mod disconnect;
 mod edits;
 mod link;
 mod live;
+pub(super) mod master;
 mod places;
 mod test;
 
@@ -44,6 +45,9 @@ pub(super) const ROUTES: &[Route] = routes![
     page "channels/edits" => edits::page,
     action "channels/edits" => edits::choose,
     action "channels/drifts" => edits::decide,
+    page "channels/erp" => master::open,
+    page "channels/differences" => master::differences,
+    action "channels/differences" => master::decide,
     page "channels/checkout" => checkout::page,
     page "channels/plugin" => checkout::plugin,
     action "channels/pairing" => checkout::pair,

@@ -36,6 +36,13 @@ struct SelectedPage<'a> {
 }
 
 impl SelectedPage<'_> {
+    /// The other locations, without those where an ERP is the master of a product.
+    fn destinations(&self) -> Vec<&String> {
+        let is_own =
+            |at: &str| self.products.iter().all(|(stock, _)| stock.master_at(at).is_none());
+        self.locations.iter().filter(|at| **at != self.location && is_own(at)).collect()
+    }
+
     /// The address of the same page for another location.
     fn at(&self, location: &str) -> String {
         let skus = self.products.iter().map(|(stock, _)| ("sku", stock.sku.as_str()));
