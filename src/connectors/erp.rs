@@ -1,12 +1,14 @@
 //! A channel that is the master of its own stock. It has kits, and ships the orders of other channels.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
 use channels::ParseResult;
 use channels::kits::Kit;
 use channels::poll::PolledRecord;
-use types::erp::{DeliveryLine, RecordMarks};
+use serde_json::Value;
+use types::Millis;
+use types::erp::{DeliveryLine, OnHand, RecordMarks};
 
 use crate::api::ApiError;
 
@@ -20,6 +22,26 @@ pub trait ErpPages {
 /// The calls that only an ERP has.
 #[async_trait]
 pub trait Erp: ErpPages + Send + Sync {
+    /// The records of a list that changed since a time. This usually takes one call.
+    async fn probe(&self, list: ProbedList, since_ms: Millis) -> Result<Probe, ApiError>;
+
+    /// The facts of movements that a probe has listed, and of their orders.
+    async fn read_moves(
+        &self,
+        moves: &[ChangedRecord],
+        since_ms: Millis,
+    ) -> Result<Vec<PolledRecord>, ApiError>;
+
+    /// Checks those marks that a probe cannot confirm, if these movements depend on them. `None` means that one is lost.
+    async fn check_probed(
+        &self,
+        marks: RecordMarks,
+        moves: &[ChangedRecord],
+    ) -> Result<Option<RecordMarks>, ApiError>;
+
+    /// The stock of some products.
+    async fn stock(&self, selection: &StockSelection) -> Result<StockPage, ApiError>;
+
     /// All kits.
     async fn kits(&self) -> Result<Vec<Kit>, ApiError>;
 
@@ -38,6 +60,77 @@ pub trait Erp: ErpPages + Send + Sync {
 
     /// The sales and deliveries with these ids. Those that the ERP does not have are left out.
     async fn orders(&self, ids: &[String]) -> Result<BTreeMap<String, ParseResult>, ApiError>;
+}
+
+/// A list whose changes can be probed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProbedList {
+    /// Stock movements, planned or finished. The same call looks for the marked ones.
+    Moves(RecordMarks),
+    /// Till sales that have no movement yet.
+    TillSales,
+    /// Products, archived or not.
+    Products,
+    /// The records of the stock on hand.
+    Quantities,
+}
+
+/// The response to a probe.
+#[derive(Clone, Debug)]
+pub struct Probe {
+    /// The changed records.
+    pub records: Vec<ChangedRecord>,
+    /// The next marks, if the marked movements were found.
+    pub marks: Option<RecordMarks>,
+}
+
+/// A record that a probe lists.
+#[derive(Clone, Debug, Default)]
+pub struct ChangedRecord {
+    /// Its id within its list.
+    pub id: u64,
+    /// The time of its change, by the ERP's clock.
+    pub written: Option<Millis>,
+    /// The products whose stock it affects.
+    pub products: BTreeSet<u64>,
+    /// True if it belongs to the delivery of another channel's order.
+    pub is_delivery: bool,
+    /// Its content, in the ERP's format.
+    pub fields: Value,
+}
+
+/// The products whose stock is read.
+#[derive(Clone, Debug)]
+pub enum StockSelection {
+    /// Those with these ids.
+    Products(BTreeSet<u64>),
+    /// A page of all, in the order of their ids.
+    Page {
+        /// The last id before the page.
+        after: Option<u64>,
+        /// The most products on the page.
+        size: usize,
+    },
+}
+
+/// The stock of some products.
+#[derive(Clone, Debug, Default)]
+pub struct StockPage {
+    /// The products that keep stock, by id.
+    pub products: BTreeMap<u64, ProductStock>,
+    /// The readings of their listings, and the records that cannot be parsed.
+    pub records: Vec<PolledRecord>,
+    /// The id after which the next page begins.
+    pub next: Option<u64>,
+}
+
+/// The stock of a product.
+#[derive(Clone, Debug, Default)]
+pub struct ProductStock {
+    /// One row for each of the ledger's locations.
+    pub rows: Vec<OnHand>,
+    /// The locations at which the ERP shows a record of its stock, even one of 0 units.
+    pub recorded_at: BTreeSet<String>,
 }
 
 /// The settings of an ERP that the node acts on.

@@ -378,6 +378,7 @@ fn of_note(name: &str, Note { kind, text }: Note) -> Condition {
         NoteKind::DeliveriesLate => Condition::deliveries_late(name),
         NoteKind::DeliveriesWhilePushed => Condition::deliveries_while_pushed(name),
         NoteKind::DeliveriesInShadow => Condition::deliveries_in_shadow(name),
+        NoteKind::StockVanished(products) => Condition::erp_stock_vanished(name, products),
         NoteKind::KitsUnreadable => Condition::kits_unreadable(name),
         NoteKind::KitsDiffer(kits) => Condition::kits_differ(name, kits),
         NoteKind::TillsUnreadable => Condition::tills_unreadable(name),

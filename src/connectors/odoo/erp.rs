@@ -10,16 +10,19 @@ use channels::{ParseResult, time};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use types::Millis;
-use types::erp::OrderDelivery;
+use types::erp::{ErpFact, OrderDelivery};
+use types::fact::Fact;
 use types::limits::LATE_MS;
 
 use super::deliveries::Warehouse;
-use super::records::records;
+use super::probe::sale_lines;
+use super::records::{DELIVERIES, SALES, records, since};
 use super::{Odoo, named};
 use crate::api::ApiError;
+use crate::erp::{ChangedRecord, StockPage, StockSelection};
 use crate::odoo::parser::deliveries::{self, Delivery};
 use crate::odoo::parser::sales::{self, Sale};
-use crate::odoo::parser::{MOVE_ID, MoveSettings, kits, poll, stock};
+use crate::odoo::parser::{MOVE_ID, MoveSettings, kits, names_new_location, poll, stock};
 use crate::source::CountedSince;
 
 /// A database with its settings.
@@ -126,8 +129,77 @@ impl OdooErp {
         kits::read(&self.odoo.kit_lists().await?).map_err(ApiError::Unreadable)
     }
 
-    /// One page of the changes: finished moves, then sales, then deliveries, and last the stock of each product. `page`
-    /// names the part, and the record before the page.
+    /// The finished ones among some changed moves, and the sales and deliveries of all.
+    pub(super) async fn read_moves(
+        &self,
+        moves: &[ChangedRecord],
+        since_ms: u64,
+    ) -> Result<Vec<PolledRecord>, ApiError> {
+        let Self { odoo, settings, .. } = self;
+        let all: Vec<&Value> = moves.iter().map(|one| &one.fields).collect();
+        if all.iter().any(|one| names_new_location(one, settings)) {
+            self.prepare().await?;
+        }
+        let counted_ms = (self.counted_since)().saturating_sub(LATE_MS);
+        let (counted, mut done) = (since(counted_ms), all.clone());
+        done.retain(|one| {
+            one.get("state").is_some_and(|state| state == "done")
+                && one.get("date").and_then(Value::as_str) >= Some(counted.as_str())
+        });
+        let done = json!(done).to_string().into_bytes();
+        let picked = odoo.picked(&done).await?;
+        let mut found =
+            poll::moves(&done, &picked, settings).map_err(ApiError::Unreadable)?.records;
+        let lines = odoo.by_id("sale.order.line", &sale_lines(moves), &["order_id"]).await?;
+        let sales: Vec<u64> = named(&lines, "order_id")?.into_iter().collect();
+        for some in sales.chunks(SALES) {
+            let ids: BTreeSet<u64> = some.iter().copied().collect();
+            let listed = odoo.sales_by_id(settings, &ids).await?;
+            found.extend(self.sales(&listed, since_ms.max(counted_ms)).await?.records);
+        }
+        let names = delivery_names(json!(all).to_string().as_bytes())?;
+        for some in names.chunks(DELIVERIES) {
+            let deliveries = self.deliveries(some).await?;
+            found.extend(deliveries.into_iter().map(|delivery| delivery.record));
+        }
+        Ok(found)
+    }
+
+    /// The stock of some products.
+    pub(super) async fn stock(&self, selection: &StockSelection) -> Result<StockPage, ApiError> {
+        let listed = self.odoo.products(selection).await?;
+        let next: Option<u64> = listed.next.and_then(|id| id.parse().ok());
+        if matches!(selection, StockSelection::Page { after, .. } if next.is_some() && next <= *after)
+        {
+            return Err(ApiError::Unusable("a page of products repeats an earlier one".into()));
+        }
+        let lists = self.odoo.stock_lists(&self.settings, listed.body).await?;
+        let read = stock::read(&lists, &self.settings).map_err(ApiError::Unreadable)?;
+        let mut page = StockPage { next, ..StockPage::default() };
+        for record in read.records {
+            if let ParseResult::Facts(facts) = &record.understood
+                && let [Fact::Erp(ErpFact::OnHand { rows, .. })] = facts.as_slice()
+            {
+                for row in rows {
+                    let Ok(product) = row.listing.parse() else { continue };
+                    page.products.entry(product).or_default().rows.push(row.clone());
+                }
+            } else {
+                page.records.push(record);
+            }
+        }
+        for quant in records(&lists.quants)? {
+            let field = |name: &str| quant.get(name).and_then(super::id);
+            let location = field("location_id").and_then(|id| self.settings.location(id));
+            if let Some(product) = field("product_id").and_then(|id| page.products.get_mut(&id)) {
+                product.recorded_at.extend(location.cloned());
+            }
+        }
+        Ok(page)
+    }
+
+    /// One page of the changes: finished moves, then sales, then deliveries. `page` names the part, and
+    /// the record before the page.
     pub(crate) async fn changes(
         &self,
         since_ms: u64,
@@ -160,12 +232,7 @@ impl OdooErp {
                     next: None,
                     newest_ms: newest_ms(&records(&listed.body)?),
                 };
-                (Ok(page), listed.next, Some("quants:"))
-            }
-            "quants" => {
-                let listed = odoo.products(after).await?;
-                let lists = odoo.stock_lists(settings, listed.body).await?;
-                (stock::read(&lists, settings), listed.next, None)
+                (Ok(page), listed.next, None)
             }
             _ => return Err(ApiError::Refused("no such page".into())),
         };

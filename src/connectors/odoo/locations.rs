@@ -16,7 +16,7 @@ use crate::odoo::parser::MoveSettings;
 /// Most locations in an error text, so that the right ones are among them.
 const LISTED_MAX: usize = 20;
 
-/// The result of the last check. The locations are read until they fit the config, and after that with each poll,
+/// The result of the last check. The locations are read until they fit the config, and after that with each full poll,
 /// because new ones can be created at any time.
 #[derive(Default)]
 pub(super) struct KnownLocations(Mutex<Check>);
@@ -32,8 +32,6 @@ enum Check {
     /// They fit the config. Has their names in the database.
     Fits(String),
 }
-
-impl KnownLocations {}
 
 /// A `stock.location`.
 #[derive(Deserialize)]
@@ -72,7 +70,10 @@ impl Odoo {
             // A key without the right to read locations may still read moves.
             Err(ApiError::Unauthorised(reason)) => {
                 tracing::warn!(why = %reason, "the locations of Odoo cannot be checked");
-                settings.tree.set(None);
+                // Without the known tree, the stock on all shelves would seem to be gone.
+                if settings.tree.is_unread() {
+                    settings.tree.set(None);
+                }
                 Check::Denied
             }
             body => {

@@ -8,7 +8,7 @@
 //! | `stock`, `tills` | read the lists that describe stock, and the sales of Point of Sale |
 //! | `setup` | caches modules, settings and kits |
 //! | `catalogue` | reads products |
-//! | `erp` | makes polls of these lists |
+//! | `probe`, `erp` | ask which records changed; make polls of these lists |
 //! | `deliveries` | makes and changes the deliveries of other channels' orders |
 //! | `pages` | finds the pages that the console links to |
 //! | `restore` | notices that the database was restored |
@@ -24,6 +24,7 @@ mod locations;
 mod pages;
 pub mod parser;
 mod places;
+mod probe;
 pub mod quantities;
 mod quants;
 mod records;

@@ -16,6 +16,7 @@ use types::erp::OrderDelivery;
 use super::Odoo;
 use super::version::Version;
 use crate::api::{ApiError, ChangesPage, check_page};
+use crate::erp::StockSelection;
 use crate::odoo::parser::deliveries::DeliveryLists;
 use crate::odoo::parser::kits::{KitLists, LINE_VARIANTS, VARIANT, mixed_units};
 use crate::odoo::parser::sales::{REFERENCES, SaleLists};
@@ -24,9 +25,9 @@ use crate::odoo::parser::{MoveSettings, is_unplanned};
 /// Records on one page.
 const PAGE: usize = 500;
 /// Sales on one page. Their lines and moves are then read together.
-const SALES: usize = 50;
-/// Products whose stock is read at once, and moves whose deliveries are.
-const PRODUCTS: usize = 200;
+pub(super) const SALES: usize = 50;
+/// Deliveries that are read at once.
+pub(super) const DELIVERIES: usize = 200;
 
 /// The fields of a `stock.move`, without the moved units.
 const MOVE: [&str; 13] = [
@@ -130,7 +131,7 @@ impl Odoo {
             json!(["origin", "=like", format!("{}%", OrderDelivery::PREFIX)]),
             json!(["write_date", ">=", since(since_ms)]),
         ];
-        self.page("stock.move", &changed, &["origin", "write_date"], page, PRODUCTS).await
+        self.page("stock.move", &changed, &["origin", "write_date"], page, DELIVERIES).await
     }
 
     /// All records that are needed to parse the deliveries with these names.
@@ -208,10 +209,22 @@ impl Odoo {
         self.search(model, &request).await
     }
 
-    /// One page of `product.product`.
-    pub(super) async fn products(&self, page: Option<&str>) -> Result<ChangesPage, ApiError> {
+    /// Some records of `product.product`.
+    pub(super) async fn products(
+        &self,
+        selection: &StockSelection,
+    ) -> Result<ChangesPage, ApiError> {
         let fields = ["default_code", "active", self.session().await?.version.storable()];
-        self.page("product.product", &[], &fields, page, PRODUCTS).await
+        match selection {
+            StockSelection::Products(ids) => {
+                let body = self.by_id("product.product", ids, &fields).await?;
+                Ok(ChangesPage { body, next: None })
+            }
+            StockSelection::Page { after, size } => {
+                let after = after.map(|id| id.to_string());
+                self.page("product.product", &[], &fields, after.as_deref(), *size).await
+            }
+        }
     }
 
     /// Records in the order of their ids. A page is named by the last id before it.
@@ -242,7 +255,7 @@ impl Odoo {
 }
 
 /// The fields of a move.
-fn move_fields(version: Version) -> Vec<&'static str> {
+pub(super) fn move_fields(version: Version) -> Vec<&'static str> {
     [version.done_units()].into_iter().chain(MOVE).collect()
 }
 
@@ -351,7 +364,8 @@ mod tests {
             reply_with(200, if is_product { json!(products).to_string() } else { "[]".into() })
         })
         .await;
-        let listed = odoo(&fake).products(None).await.unwrap();
+        let listed =
+            odoo(&fake).products(&StockSelection::Page { after: None, size: 200 }).await.unwrap();
         assert_eq!(listed.next.as_deref(), Some("200"));
         odoo(&fake).quants(&known(&[]), &listed.body).await.unwrap();
         let asked = fake.asked()[1].json();

@@ -14,6 +14,21 @@ const MOVE: &str = "stock.move";
 /// `create_date` is the start of a transaction. So a record may be a little younger than one with a higher id.
 const OVERLAP_MS: u64 = 2 * SECOND_MS;
 
+/// The next marks, if a list of moves has the marked ones. The mark of sales stays.
+pub(super) fn confirmed(marks: RecordMarks, moves: &[Value]) -> Option<RecordMarks> {
+    let all: Vec<RecordMark> = moves.iter().filter_map(parser::poll::mark_of).collect();
+    let done = moves.iter().filter(|one| one.get("state").is_some_and(|state| state == "done"));
+    let done: Vec<(&str, RecordMark)> = done
+        .filter_map(|one| Some((one.get("date")?.as_str()?, parser::poll::mark_of(one)?)))
+        .collect();
+    let is_intact = (marks.planned.id == 0 || all.contains(&marks.planned))
+        && (marks.finished.id == 0 || done.iter().any(|(_, mark)| *mark == marks.finished));
+    let planned = all.into_iter().max_by_key(|mark| mark.id).unwrap_or_default();
+    let (_, finished) =
+        done.into_iter().max_by_key(|(date, mark)| (*date, mark.id)).unwrap_or_default();
+    is_intact.then_some(RecordMarks { planned, finished, ..marks })
+}
+
 impl Odoo {
     /// The new marks; `None` if the database has lost marked records.
     pub(super) async fn check_marks(
@@ -35,7 +50,11 @@ impl Odoo {
     }
 
     /// The next mark of a model; `None` if an id up to the known one was given out again.
-    async fn newest(&self, model: &str, mark: RecordMark) -> Result<Option<RecordMark>, ApiError> {
+    pub(super) async fn newest(
+        &self,
+        model: &str,
+        mark: RecordMark,
+    ) -> Result<Option<RecordMark>, ApiError> {
         let newest = self.first(model, json!([]), "id desc").await?;
         if mark.id == 0 || newest == mark {
             return Ok(Some(newest));
@@ -83,6 +102,21 @@ mod tests {
         let base_url = fake.url.clone();
         let settings = OdooSettings { base_url, key: "key".into(), database: None, login: None };
         Odoo::of_version(settings, 19).check_marks(marks).await.unwrap()
+    }
+
+    // A probe that confirmed a restored database would report its stock, and move the marks past the loss.
+    #[test]
+    fn a_probe_confirms_only_the_marked_moves() {
+        let one = |id: u64, minute: u64, state: &str| {
+            let at = since(minute * 60_000);
+            json!({ "id": id, "create_date": at, "date": at, "state": state })
+        };
+        let known = [one(1, 1, "done"), one(2, 2, "assigned")];
+        let marks = confirmed(RecordMarks::default(), &known).unwrap();
+        assert_eq!((marks.finished.id, marks.planned.id), (1, 2));
+        assert_eq!(confirmed(marks, &known), Some(marks));
+        assert_eq!(confirmed(marks, &[one(1, 1, "done"), one(2, 9, "assigned")]), None);
+        assert_eq!(confirmed(marks, &[one(1, 1, "assigned"), one(2, 2, "assigned")]), None);
     }
 
     // A false alarm stops the sync, and a missed restore books sales on the wrong products.

@@ -13,7 +13,9 @@ use super::OdooErp;
 use crate::OrderSource;
 use crate::api::ApiError;
 use crate::connect::{Subscribing, Subscriptions};
-use crate::erp::{Delivered, DeliveryPlan, Erp};
+use crate::erp::{
+    ChangedRecord, Delivered, DeliveryPlan, Erp, Probe, ProbedList, StockPage, StockSelection,
+};
 use crate::places::ListedPlace;
 use crate::settings::ChannelConfig;
 
@@ -72,6 +74,30 @@ impl OrderSource for OdooSource {
 
 #[async_trait]
 impl Erp for OdooSource {
+    async fn probe(&self, list: ProbedList, since_ms: u64) -> Result<Probe, ApiError> {
+        self.0.probe(list, since_ms).await
+    }
+
+    async fn read_moves(
+        &self,
+        moves: &[ChangedRecord],
+        since_ms: u64,
+    ) -> Result<Vec<PolledRecord>, ApiError> {
+        self.0.read_moves(moves, since_ms).await
+    }
+
+    async fn check_probed(
+        &self,
+        marks: RecordMarks,
+        moves: &[ChangedRecord],
+    ) -> Result<Option<RecordMarks>, ApiError> {
+        self.0.check_probed(marks, moves).await
+    }
+
+    async fn stock(&self, selection: &StockSelection) -> Result<StockPage, ApiError> {
+        self.0.stock(selection).await
+    }
+
     async fn kits(&self) -> Result<Vec<Kit>, ApiError> {
         self.0.kits().await
     }

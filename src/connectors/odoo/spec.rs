@@ -49,8 +49,7 @@ static SPEC: KindSpec = KindSpec {
         reports_quantities: false,
     },
     polls: PollSpec {
-        // A poll reads all stock.
-        quick: QuickPolling::WithoutWebhooks,
+        quick: QuickPolling::Every(Duration::from_millis(2_500)),
         lists_at_once: false,
         products: Some(Duration::from_secs(20)),
         catalogue_age_max: Duration::ZERO,

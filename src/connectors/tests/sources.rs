@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use crate::OrderSource;
 use crate::api::ApiError;
+use crate::erp::StockSelection;
 use crate::odoo::source::OdooSource;
 use crate::odoo::{self, Odoo, OdooErp, OdooSettings};
 use crate::shopify::source::ShopifySource;
@@ -49,6 +50,8 @@ async fn only_null_is_an_unknown_order_of_shopify() {
     );
 }
 
+const FIRST_PRODUCTS: StockSelection = StockSelection::Page { after: None, size: 200 };
+
 /// A database with two sales, one of them incomplete, a move and two products.
 async fn database() -> Fake {
     Fake::start(|asked: FakeRequest| async move {
@@ -74,7 +77,7 @@ async fn database() -> Fake {
                 "sale_line_id": false, "location_id": [4, "V"],
                 "location_dest_id": [8, "WH"], "origin": false, "date": "2026-11-20 10:00:00",
                 "write_date": "2026-11-20 10:00:00" }]),
-            "/json/2/product.product/search_read" => json!([{ "id": 3, "uom_id": [1, "Units"] }]),
+            "/json/2/product.product/search_read" => json!([{ "id": 3, "is_storable": true }]),
             "/json/2/stock.location/search_read" => json!([{ "id": 8, "complete_name": "WH",
                 "usage": "internal", "active": true }]),
             "/json/2/stock.quant/search_read" => json!([{ "id": 9, "product_id": [3, "[A] A"],
@@ -95,7 +98,7 @@ async fn a_poll_of_odoo_tells_moves_sales_and_stock() {
     let source = odoo(&fake);
     let (mut topics, mut dead, mut page) = (Vec::new(), 0, None);
     let mut newest = None;
-    for _ in 0..4 {
+    for _ in 0..3 {
         let read = source.changes(1_000, page.as_deref()).await.unwrap();
         for record in read.records {
             dead += usize::from(matches!(record.understood, channels::ParseResult::Dead(_)));
@@ -105,10 +108,10 @@ async fn a_poll_of_odoo_tells_moves_sales_and_stock() {
         page = read.next;
     }
     assert_eq!(page, None);
-    assert_eq!(
-        topics,
-        ["poll/stock.move", "poll/order", "poll/order", "poll/stock.quant", "poll/stock.quant"]
-    );
+    let stock = source.erp().unwrap().stock(&FIRST_PRODUCTS).await.unwrap();
+    topics.extend(stock.records.iter().map(|record| record.topic));
+    assert_eq!(topics, ["poll/stock.move", "poll/order", "poll/order", "poll/stock.quant"]);
+    assert_eq!(stock.products[&3].rows[0].units.floor(), 5);
     assert_eq!((dead, newest), (1, time::utc("2026-11-20 10:00:05").ok()));
     assert!(matches!(source.changes(0, Some("others:")).await, Err(ApiError::Refused(_))));
     assert_eq!(source.order("9").await, Ok(None), "gone, and not without lines");
@@ -173,6 +176,6 @@ async fn a_page_with_more_records_than_were_asked_for_is_refused() {
     }
     let many = json!(vec![json!({ "id": 1 }); 201]).to_string();
     let fake = Fake::start(move |_| ready(reply_with(200, many.clone()))).await;
-    let refused = odoo(&fake).changes(0, Some("quants:")).await.unwrap_err();
+    let refused = odoo(&fake).erp().unwrap().stock(&FIRST_PRODUCTS).await.unwrap_err();
     assert!(refused.to_string().contains("201 records"), "{refused}");
 }

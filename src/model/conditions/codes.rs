@@ -536,6 +536,10 @@ codes! {
          delivery orders.",
         "Enter its lost receipts and sales again, then resynchronise: its quantities replace the stock here. If it was not \
          restored, check the companies of its user.";
+    ErpStockVanished = erp_stock_vanished(channel, products): ShopWarning, Warning, OpenChannel,
+        "{channel} no longer shows the stock of {products:product}, and no stock move explains that. The stock here is kept.",
+        "Check the permissions and the companies of its user.",
+        "If the stock is really gone, run `stockraft channel count CHANNEL`.";
     ErpResyncing = erp_resyncing(channel): ShopWarning, Info, None,
         "{channel} is being resynchronised. Its changes are read after that.", "";
     ErpLocations = erp_locations(channel, locations): ShopWarning, Info, None,

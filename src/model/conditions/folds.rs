@@ -32,7 +32,7 @@ pub const OUTAGE: Fold = Fold {
         Code::CatalogueFailing, Code::CataloguePartial, Code::ProductPollsFailing, Code::ManagedStockFailing,
         Code::SubscriptionsMissing, Code::WebhooksSilent, Code::DeliveriesLate, Code::KitsUnreadable,
         Code::QuantityUnreadable, Code::AuditOverdue, Code::AuditLacksOrders, Code::AuditLacksList,
-        Code::AuditLacksQuantities, Code::AuditLimited, Code::NoRoute, Code::UnitsWaiting,
+        Code::AuditLacksQuantities, Code::AuditLimited, Code::NoRoute, Code::UnitsWaiting, Code::ErpStockVanished,
     ],
     obstacles: &["queued", "not_updated"],
 };

@@ -38,6 +38,8 @@ pub enum ChannelWork {
     Failover,
     /// Making deliveries in an ERP.
     Deliveries,
+    /// Reading an ERP's stock.
+    Stock,
     /// Following an ERP's kits.
     Kits,
     /// Reading the sales of an ERP's tills.
@@ -98,6 +100,8 @@ pub enum NoteKind {
     DeliveriesWhilePushed,
     /// No deliveries are made in shadow mode.
     DeliveriesInShadow,
+    /// The stock of this many products has vanished without movements.
+    StockVanished(usize),
     /// The bills of materials cannot be read.
     KitsUnreadable,
     /// This many kits differ from the ledger's.

@@ -22,7 +22,7 @@
 //! | `upkeep` | repairs and moves subscriptions, and announces the end of credentials |
 //! | `failover` | notices that webhooks cannot arrive, and decides where their subscriptions move |
 //! | `silenced` | finds webhooks that were made by hand, and that the channel has switched off |
-//! | `erp`, `deliveries` | report the stock and the kits of an ERP; make its deliveries |
+//! | `erp`, `deliveries` | poll the changes, the stock and the kits of an ERP; make its deliveries |
 //! | `mirror` | reads the stock that the channel keeps for the seller |
 //! | `resync` | notices that an ERP was restored, and reads its orders again |
 //! | `catalogue`, `skipped` | read the catalogue, and fetch single listings; go around its parts that fail |
@@ -92,6 +92,7 @@ use connectors::api::meter::{measured, outside_budget};
 use connectors::api::{ApiError, OUTAGE_PAUSE_MS_MAX};
 use connectors::kind::WebhookDelay;
 use connectors::{OrderSource, QuantityApi};
+use erp::ErpPolls;
 pub use fault::suggested_fix;
 use full::{ClusterTime, FullPolls};
 pub use quick::without_webhooks;
@@ -227,24 +228,20 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let (mut prepare_at, mut silenced_at) = (Instant::now(), Instant::now());
         // The last drift check before the newest full poll.
         let mut reconciled = self.reconciled();
+        let mut erp: Option<ErpPolls> = None;
         loop {
             changed.borrow_and_update();
             time.follow(self.cluster.read_state(|state| state.data().now));
             if !self.is_mine() || self.stage() == Stage::Catalogue || !self.database().is_followed()
             {
-                self.metrics.set_poll_rate(name, None);
-                quick.streak = streak::FailureStreak::default();
-                if Instant::now() >= prepare_at {
-                    prepare_at = Instant::now() + every.max(PREPARED);
-                    if let Err(error) = self.source.prepare().await {
-                        tracing::debug!(channel = name, %error, "it is asked again later");
-                    }
-                }
+                (quick.streak, erp) = (streak::FailureStreak::default(), None);
+                self.stand_by(&mut prepare_at).await;
                 // Both a change and the timeout lead to another look.
                 let _ = tokio::time::timeout(IDLE, changed.changed()).await;
                 continue;
             }
             self.fetch(&mut tried).await;
+            self.prepare_erp(&mut erp);
             let (webhooks, allowed) =
                 (self.webhooks(), self.allowed_calls().for_orders(self.channel.kind));
             let is_cut_off = self.is_cut_off(&quick.streak);
@@ -252,7 +249,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             let poll_due_at =
                 self.cluster.read_state(|state| state.poll_due_at(name, full.last_poll_at));
             let drift_check = (self.reconciled() > reconciled).then(Instant::now);
-            let early_at = drift_check.or(poll_due_at.map(|at| time.reaches(at)));
+            let unread = erp.as_ref().is_some_and(ErpPolls::needs_full_poll).then(Instant::now);
+            let early_at = drift_check.or(unread).or(poll_due_at.map(|at| time.reaches(at)));
             // Early polls have no bound of their own, and would leave no calls to audits.
             let full_at = full.due(self.within_quota(early_at, Priority::Spare));
             let retry_at = if full.round.is_none() { quick.streak.retry_at } else { None };
@@ -272,11 +270,28 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 {
                     full.begin_short(self.begin(time.now()).shortened(overlap));
                 }
-                if self.poll_fully(&mut full, &mut quick, time.now(), &mut walk).await {
+                if let Some(erp) = &mut erp {
+                    erp.is_all_requested |= early_at.is_some_and(|at| at <= Instant::now());
+                }
+                if self.poll_fully(&mut full, &mut quick, erp.as_mut(), time.now(), &mut walk).await
+                {
                     self.record_silenced(&mut silenced_at).await;
                 }
-            } else if self.poll_quickly(&mut quick, webhooks).await {
+            } else if self.poll_quickly(&mut quick, erp.as_mut(), webhooks, time.now()).await {
                 self.record_silenced(&mut silenced_at).await;
+            }
+        }
+    }
+
+    /// Drops the status of this node's polls, and keeps its client ready for webhooks.
+    async fn stand_by(&self, prepare_at: &mut Instant) {
+        let name = self.channel.name.as_str();
+        self.metrics.set_poll_rate(name, None);
+        self.note_vanished(0);
+        if Instant::now() >= *prepare_at {
+            *prepare_at = Instant::now() + self.channel.poll.every().duration().max(PREPARED);
+            if let Err(error) = self.source.prepare().await {
+                tracing::debug!(channel = name, %error, "it is asked again later");
             }
         }
     }
@@ -298,11 +313,20 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         &self,
         full: &mut FullPolls,
         quick: &mut QuickPolls,
+        erp_polls: Option<&mut ErpPolls>,
         cluster_now: u64,
         walk: &mut deleted::DeletedOrdersWalk,
     ) -> bool {
         full.round.get_or_insert_with(|| self.begin(cluster_now)).writes.until = full.writes_until;
-        let (finished, mut done) = match self.poll(&mut full.round, cluster_now).await {
+        let polled = if let Some((erp, polls)) = self.source.erp().zip(erp_polls)
+            && let Some(mut round) = full.round.take()
+        {
+            let page = Box::pin(self.next_erp_page(erp, polls, &mut round)).await;
+            self.after_page(&mut full.round, round, page)
+        } else {
+            self.poll(&mut full.round, cluster_now).await
+        };
+        let (finished, mut done) = match polled {
             Ok(finished) => (finished, Ok(())),
             Err(reason) => {
                 quick.streak.extend(&reason, (self.clock)());
@@ -529,6 +553,16 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     ) -> Result<Option<PollRound>, PollPause> {
         let mut round = left.take().unwrap_or_else(|| self.begin(cluster_now));
         let page = self.next_page(&mut round).await;
+        self.after_page(left, round, page)
+    }
+
+    /// Returns a poll whose last page was read. Otherwise it puts the rest of the poll into `left`.
+    fn after_page(
+        &self,
+        left: &mut Option<PollRound>,
+        round: PollRound,
+        page: Result<bool, PollPause>,
+    ) -> Result<Option<PollRound>, PollPause> {
         *left = match &page {
             Ok(true) => return Ok(Some(round)),
             Ok(false) => Some(round),
@@ -558,7 +592,12 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             return Ok(false);
         }
         self.read_writes(round).await?;
-        self.report_on_hand(round).await?;
+        self.finish(round).await?;
+        Ok(true)
+    }
+
+    /// Records the end of a full poll, and its cursor.
+    async fn finish(&self, round: &PollRound) -> Result<(), AcceptError> {
         self.record_poll_end(round).await?;
         if let Some(cursor) = round.cursor() {
             // A new connection clears the cursor, and may report the same one again.
@@ -566,7 +605,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             self.record(id, Fact::Polled { cursor }).await?;
         }
         self.metrics.polls.get_or_create(&metrics::of(&self.channel.name)).inc();
-        Ok(true)
+        Ok(())
     }
 
     /// Returns true if the poll would return missing units to sale, although a recent change may hide their order.
@@ -596,13 +635,12 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         round: &mut PollRound,
         page: Result<RecordsPage, ApiError>,
     ) -> Result<bool, PollPause> {
-        let mut page = page?;
+        let page = page?;
         // A restore interrupts the ERP, so it is before the first page or has put the poll off.
         if round.page.is_none() || round.delays > 0 {
             self.check_database().await?;
         }
         let (content, shipped) = (pages::content(&page), self.shipped(&page.records));
-        erp::take_on_hand(&mut page.records, round);
         self.record_new_sales(&page.records);
         // All at once: one by one, each would wait for the disk, or for the other regions.
         try_join_all(page.records.into_iter().map(|record| self.keep_record(record))).await?;

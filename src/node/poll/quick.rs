@@ -1,8 +1,8 @@
 //! Quick polls make up for late webhooks. Each asks only for the changes since the poll before it, which is one call with
 //! an empty answer while nothing happens. It moves no cursor and ends no wait: the next full poll finds what it misses.
 //!
-//! A list of ids and times would not be cheaper. The call itself is most of a shop's work, each change would need a second
-//! call, and two changes within one second would look like one.
+//! An ERP has [its own steps](super::erp). For a shop, a list of ids and times would not be cheaper. The call itself is
+//! most of a shop's work, each change would need a second call, and two changes within one second would look like one.
 //!
 //! The times of changes are by the channel's clock. Each record proves that this clock has reached its time, which bounds
 //! how far the clock is behind this node's.
@@ -19,6 +19,7 @@ use state::channel::Definition;
 use state::limits::{DAY_MS, SECOND_MS};
 use tokio::time::Instant;
 
+use super::erp::ErpPolls;
 use super::round::PollRound;
 use super::streak::FailureStreak;
 use super::{PollPause, Poller};
@@ -222,6 +223,7 @@ impl QuickPolls {
             }
             (None, _) => (None, "poll.every"),
             (interval, _) if self.has_polls_only => (interval, "it has no webhooks"),
+            (interval, _) if self.kind.is_master() => (interval, "reservations have no webhook"),
             (interval, _) if delay == WebhookDelay::Unmeasured => (interval, "poll.quick"),
             (interval, Punctuality::Late) => (interval, "webhooks are late"),
             (interval, _) if self.kind.resells_shipped => (interval, "shipments have no webhook"),
@@ -316,16 +318,23 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     pub(super) async fn poll_quickly(
         &self,
         polls: &mut QuickPolls,
+        erp_polls: Option<&mut ErpPolls>,
         webhooks: WebhookReport,
+        cluster_now: Millis,
     ) -> bool {
         let mut round = match polls.round.take() {
             Some((round, _)) => round,
             None => polls.begin((self.clock)(), webhooks.unreadable),
         };
-        let requested_at = Instant::now();
-        let page = self.source.recent_changes(round.from, round.page.as_deref()).await;
-        round.took += requested_at.elapsed();
-        let stored = self.keep_page(&mut round, page).await;
+        let stored = if let Some((erp, erp_polls)) = self.source.erp().zip(erp_polls) {
+            round.committed = cluster_now;
+            Box::pin(self.poll_erp(erp, erp_polls, &mut round)).await.map(|()| true)
+        } else {
+            let requested_at = Instant::now();
+            let page = self.source.recent_changes(round.from, round.page.as_deref()).await;
+            round.took += requested_at.elapsed();
+            self.keep_page(&mut round, page).await
+        };
         let was_lasting = polls.streak.is_lasting;
         match &stored {
             Ok(true) => polls.succeeded(&round, (self.clock)()),

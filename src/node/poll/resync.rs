@@ -6,7 +6,7 @@
 use channels::ParseResult;
 use connectors::erp::Erp;
 use state::command::Fact;
-use state::erp::{DatabaseEvent, DatabaseStage, ErpDatabase, ErpFact, OrderDelivery};
+use state::erp::{DatabaseEvent, DatabaseStage, ErpDatabase, ErpFact, OrderDelivery, RecordMarks};
 use state::order::{Order, OrderId};
 
 use super::{PollPause, Poller};
@@ -79,9 +79,18 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             return Err(PollPause::Restored);
         }
         let marks = erp.check_marks(database.marks).await?;
+        self.record_marks(&database, marks).await
+    }
+
+    /// Reports the outcome of a check, if it is news. Fails if the ERP has lost its marks.
+    pub(super) async fn record_marks(
+        &self,
+        database: &ErpDatabase,
+        marks: Option<RecordMarks>,
+    ) -> Result<(), PollPause> {
         if marks != database.is_followed().then_some(database.marks) {
             let event = marks.map_or(DatabaseEvent::Restored, DatabaseEvent::Intact);
-            self.record_database(&database, event).await?;
+            self.record_database(database, event).await?;
         }
         marks.map(drop).ok_or(PollPause::Restored)
     }

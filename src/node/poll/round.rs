@@ -1,11 +1,10 @@
 //! One poll, from its first page to its last.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use base::Backoff;
-use state::erp::OnHand;
 
+use super::erp::StockSweep;
 use super::pages::PagesRead;
 use super::writes::WritesRead;
 use super::{PollPause, RETRY_DELAY};
@@ -42,8 +41,8 @@ pub(super) struct PollRound {
     pub(super) writes: WritesRead,
     /// How long the channel took for the pages of a quick poll.
     pub(super) took: Duration,
-    /// The quantities that an ERP has listed so far, by product and location.
-    pub(super) on_hand: BTreeMap<(String, String), OnHand>,
+    /// Set once a full poll of an ERP has read all orders.
+    pub(super) sweep: Option<StockSweep>,
 }
 
 impl PollRound {
@@ -64,7 +63,7 @@ impl PollRound {
             pages: PagesRead::default(),
             writes: WritesRead::default(),
             took: Duration::ZERO,
-            on_hand: BTreeMap::new(),
+            sweep: None,
         }
     }
 

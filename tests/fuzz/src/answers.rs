@@ -8,6 +8,7 @@ use config::ChannelConfig;
 use connectors::ChannelKind;
 use connectors::api::{budget::interactive, meter::measured};
 use connectors::connect::{self, KeyNeed, Subscribing};
+use connectors::erp::{ProbedList, StockSelection};
 use connectors::kind::Role;
 use connectors::settings::ChannelSettings;
 use connectors::{OfferAddress, OrderSource, PushError, QuantityRow, RowOutcome, TimedResponse};
@@ -123,6 +124,13 @@ async fn changes(source: &dyn OrderSource) -> bool {
         page = changes.next;
         if page.is_none() {
             break;
+        }
+    }
+    if let Some(erp) = source.erp() {
+        let _ = erp.stock(&StockSelection::Page { after: None, size: 200 }).await;
+        if let Ok(probe) = erp.probe(ProbedList::Moves(state::erp::RecordMarks::default()), 0).await
+        {
+            let _ = erp.read_moves(&probe.records, 0).await;
         }
     }
     told

@@ -2,6 +2,8 @@
 //! the channel's status reports whatever keeps the node from reading it.
 
 use std::convert::Infallible;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use http_body_util::Empty;
 use hyper::body::{Bytes, Incoming};
@@ -10,8 +12,9 @@ use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
 use marketplace::connect::shop_config;
+use marketplace::fake::{Fake, FakeRequest, reply_with};
 use marketplace::odoo;
-use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
+use marketplace::{MoveKind, ShopItem, ShopKind, ShopOptions, SimulatedShop};
 use serde_json::{Value, json};
 use testkit::http::{Answer, Http};
 use testkit::{Cluster, Node, until_true};
@@ -99,7 +102,7 @@ async fn define(node: &Node, definition: &Value) -> Answer {
 async fn an_erp_is_told_nothing_until_somebody_says_so() {
     let (sender, mut cluster) = connected(25, false).await;
     let node = &cluster.nodes[0];
-    receive(node, "first", 19).await;
+    reaches(node, "on_hand", 25).await;
     sender.sell(&[("MUG", 1)]).unwrap();
     until_true("a sale is heard of", async || node.get("/v1/stock/MUG").await["committed"] == 1)
         .await;
@@ -117,10 +120,12 @@ async fn an_erp_is_told_nothing_until_somebody_says_so() {
     definition.as_object_mut().unwrap().retain(|member, _| members.contains(&member.as_str()));
     definition["pushes"] = json!(true);
     assert_eq!(define(node, &definition).await.status, 200);
-    // There may have been other mugs on the shelf before the first were received.
-    until_true("a count is asked for", async || node.get(STATUS).await["uncounted"] == 1).await;
-    assert_eq!(sender.pushes().len(), 0);
-    book(node, "found", "adjustment", 1).await;
+    until_true("it is read", async || {
+        node.get("/v1/stock/MUG").await["channels"]["erp"]["observed"] == 25
+    })
+    .await;
+    assert_eq!(sender.available("MUG"), Some(24));
+    book(node, "lost", "adjustment", -5).await;
     // 20 are on hand, and one of them is sold.
     until_true("it is told", async || sender.available("MUG") == Some(19)).await;
     assert!(notes(node).await.contains("inventory adjustments"));
@@ -151,6 +156,112 @@ async fn an_erp_is_told_nothing_until_somebody_says_so() {
     })
     .await;
     until_true("it is told after a restart", async || sender.available("MUG") == Some(25)).await;
+    node.stop().await;
+    sender.shutdown().await;
+}
+
+// There may have been other mugs on the shelf before the first were received.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_erp_gets_no_uncounted_stock() {
+    let (sender, mut cluster) = connected(25, true).await;
+    let node = &cluster.nodes[0];
+    receive(node, "first", 19).await;
+    until_true("a count is asked for", async || node.get(STATUS).await["uncounted"] == 1).await;
+    assert_eq!(sender.pushes().len(), 0);
+    cluster.nodes[0].stop().await;
+    sender.shutdown().await;
+}
+
+/// Waits until a quantity of the mugs has a value.
+async fn reaches(node: &Node, quantity: &str, units: i64) {
+    let what = format!("{quantity} is {units}");
+    until_true(&what, async || node.get("/v1/stock/MUG").await[quantity] == units).await;
+}
+
+/// An Odoo with 30 mugs and no webhooks, which a node follows through a proxy.
+struct ProxiedOdoo {
+    sender: SimulatedShop,
+    proxy: Fake,
+    /// True while the key sees no quants.
+    is_blind: Arc<AtomicBool>,
+    cluster: Cluster,
+}
+
+impl ProxiedOdoo {
+    async fn start(settings: &str) -> Self {
+        let items = vec![ShopItem { sku: "MUG".into(), listing: 93, units: 30 }];
+        let options = ShopOptions { items, ..ShopOptions::new("erp", ShopKind::Odoo) };
+        let sender = SimulatedShop::start(options).await.unwrap();
+        let is_blind = Arc::new(AtomicBool::new(false));
+        let (address, hides) = (sender.address(), Arc::clone(&is_blind));
+        let proxy = Fake::start(move |asked: FakeRequest| {
+            let is_hidden = hides.load(Ordering::SeqCst) && asked.target.contains("stock.quant");
+            async move {
+                if is_hidden {
+                    return reply_with(200, "[]");
+                }
+                let headers = [("authorization", asked.header("authorization"))];
+                let (method, body) = (asked.method.as_str(), asked.body.clone());
+                let response =
+                    Http::new().request(address, method, &asked.target, &headers, body).await;
+                let response = response.unwrap();
+                reply_with(response.status, response.text())
+            }
+        })
+        .await;
+        let config = shop_config(&sender, "http://127.0.0.1:1/webhooks/");
+        let config = config.replace("push = true\n", settings).replace(&sender.url(), &proxy.url);
+        let cluster =
+            Cluster::start(1, |node| node.more = format!("\n[[channel]]\n{config}")).await;
+        let listings = json!({ "listings": [{ "sku": "MUG", "channel": "erp", "id": "93" }] });
+        assert_eq!(cluster.nodes[0].post("/v1/listings", &listings).await.status, 200);
+        reaches(&cluster.nodes[0], "on_hand", 30).await;
+        Self { sender, proxy, is_blind, cluster }
+    }
+}
+
+// At the default settings, only a poll every five minutes used Odoo's stock, and each idle poll read all of it.
+#[tokio::test(flavor = "multi_thread")]
+async fn changes_are_followed_between_full_polls_and_an_idle_poll_is_one_call() {
+    let ProxiedOdoo { sender, proxy, mut cluster, .. } = ProxiedOdoo::start("").await;
+    let node = &cluster.nodes[0];
+    receive(node, "beside", 100).await;
+    sender.sell(&[("MUG", 3)]).unwrap();
+    sender.shift(MoveKind::Receipt, "MUG", 10).unwrap();
+    reaches(node, "available", 37).await;
+    until_true("only probes follow", async || {
+        proxy.asked().iter().rev().take(3).all(|asked| {
+            asked.target.contains("stock.move/") && asked.json()["domain"][1][0] == "write_date"
+        })
+    })
+    .await;
+    cluster.nodes[0].stop().await;
+    sender.shutdown().await;
+}
+
+// A record rule hides quants without an error. Following that would empty all shops.
+#[tokio::test(flavor = "multi_thread")]
+async fn vanished_stock_is_held_until_it_returns_or_is_confirmed() {
+    let ProxiedOdoo { sender, proxy: _proxy, is_blind, mut cluster } =
+        ProxiedOdoo::start("poll = { every = \"1s\" }\n").await;
+    let node = &mut cluster.nodes[0];
+    let is_held =
+        async |node: &Node| node.get(STATUS).await.to_string().contains("erp_stock_vanished");
+    is_blind.store(true, Ordering::SeqCst);
+    until_true("it is held", async || is_held(node).await).await;
+    sender.shift(MoveKind::Scrap, "MUG", 1).unwrap();
+    reaches(node, "on_hand", 29).await;
+    is_blind.store(false, Ordering::SeqCst);
+    until_true("it is back", async || !is_held(node).await).await;
+
+    node.stop().await;
+    is_blind.store(true, Ordering::SeqCst);
+    node.start().await;
+    until_true("it is held after a restart", async || is_held(node).await).await;
+    assert_eq!(node.get("/v1/stock/MUG").await["available"], 29);
+    run(node, &["channel", "count", "erp"]).await.unwrap();
+    reaches(node, "on_hand", 0).await;
+    until_true("it is confirmed", async || !is_held(node).await).await;
     node.stop().await;
     sender.shutdown().await;
 }
@@ -204,11 +315,14 @@ async fn an_erp_that_is_listened_to_is_compared_and_its_counts_set_the_ledger() 
     until_true("the count is taken", async || on_hand().await == Some(14)).await;
 
     receive(node, "more", 2).await;
+    reaches(node, "on_hand", 14).await;
+    book(node, "sold-again", "sale", 2).await;
+    book(node, "shipped-again", "fulfilment", 2).await;
     let listed = channel(&["pushes", "erp", "on"]).await.unwrap_err();
-    assert!(listed.contains("MUG") && listed.contains("16"), "{listed}");
+    assert!(listed.contains("MUG") && listed.contains("12"), "{listed}");
     assert_eq!(node.get(STATUS).await["pushes"], false);
     channel(&["pushes", "erp", "on", "--overwrite"]).await.unwrap();
-    until_true("it is overwritten", async || sender.available("MUG") == Some(16)).await;
+    until_true("it is overwritten", async || sender.available("MUG") == Some(12)).await;
     cluster.nodes[0].stop().await;
     sender.shutdown().await;
 }

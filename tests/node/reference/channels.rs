@@ -33,7 +33,7 @@ fn yes_or_no(is_supported: bool) -> String {
 }
 
 fn every(interval: Duration) -> String {
-    format!("every {} s", interval.as_secs())
+    format!("every {} s", interval.as_secs_f64())
 }
 
 fn reading(kind: ChannelKind) -> Vec<String> {

@@ -156,7 +156,7 @@ fn is_reported_by_order(record: &Value, settings: &MoveSettings) -> bool {
 }
 
 /// Returns true if a move starts or ends at a location whose position in the tree was not read yet.
-fn names_new_location(record: &Value, settings: &MoveSettings) -> bool {
+pub(super) fn names_new_location(record: &Value, settings: &MoveSettings) -> bool {
     ["location_id", "location_dest_id"].into_iter().any(|field| {
         let place = many2one(record, field).ok().flatten();
         place.is_some_and(|place| {

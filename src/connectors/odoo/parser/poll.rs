@@ -72,11 +72,13 @@ pub(super) fn newest_ms<'a>(records: impl IntoIterator<Item = &'a Value>) -> Opt
 /// The mark of the first record of a list. A list without a dated record has the default one.
 pub fn mark(body: &[u8]) -> Result<RecordMark, String> {
     let records: Vec<Value> = json::read(body)?;
-    let mark = |record: &Value| {
-        let created = time::utc(text(record, "create_date")?).ok()?;
-        Some(RecordMark { id: id(record).ok().filter(|id| *id > 0)?, created })
-    };
-    Ok(records.first().and_then(mark).unwrap_or_default())
+    Ok(records.first().and_then(mark_of).unwrap_or_default())
+}
+
+/// The mark of a dated record.
+pub(crate) fn mark_of(record: &Value) -> Option<RecordMark> {
+    let created = time::utc(text(record, "create_date")?).ok()?;
+    Some(RecordMark { id: id(record).ok().filter(|id| *id > 0)?, created })
 }
 
 /// The facts of a move, preceded by the product's SKU if the product's name contains it.

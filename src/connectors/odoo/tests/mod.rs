@@ -21,7 +21,7 @@ use types::fact::Fact;
 use types::order::LineImage;
 
 use super::{Odoo, OdooErp, OdooSettings, id};
-use crate::erp::DeliveryPlan;
+use crate::erp::{DeliveryPlan, StockSelection};
 use crate::odoo::parser::MoveSettings;
 
 /// Answers the recorded requests, in their order.
@@ -128,17 +128,21 @@ impl Week {
     /// Polls Odoo. Its quantities are told twice, as by two polls that find the same.
     async fn poll(&mut self) {
         let mut page = Some("moves:".to_string());
+        let mut records = Vec::new();
         while let Some(next) = page {
             let read = self.erp.changes(0, Some(&next)).await.unwrap();
-            for record in read.records {
-                let ParseResult::Facts(mut facts) = record.understood else { continue };
-                self.tell("odoo", facts.clone());
-                if let [Fact::Erp(ErpFact::OnHand { began, .. })] = &mut facts[..] {
-                    *began = self.stamp.now;
-                    self.tell("odoo", facts);
-                }
-            }
+            records.extend(read.records);
             page = read.next;
+        }
+        let stock = self.erp.stock(&StockSelection::Page { after: None, size: 200 }).await.unwrap();
+        for record in records.into_iter().chain(stock.records) {
+            let ParseResult::Facts(facts) = record.understood else { continue };
+            self.tell("odoo", facts);
+        }
+        let rows: Vec<_> = stock.products.into_values().flat_map(|product| product.rows).collect();
+        for _ in 0..2 {
+            let (began, rows) = (self.stamp.now, rows.clone());
+            self.tell("odoo", vec![Fact::Erp(ErpFact::OnHand { began, rows })]);
         }
         assert_eq!(self.state.data().dead.entries().len(), 0, "{:?}", self.state.data().dead);
     }

@@ -1,91 +1,19 @@
-//! Reports the stock and the kits of an ERP. Each poll reads all of them, and only those that differ from the state go to
-//! the log.
+//! Gives the ledger's kits the components of an ERP's bills of materials.
 
 use std::collections::BTreeMap;
 
-use channels::ParseResult;
 use channels::kits::{Kit, Product};
-use channels::poll::PolledRecord;
-use state::command::{Fact, SkuSettings};
-use state::erp::{ErpFact, OnHand};
+use state::command::SkuSettings;
 use state::stock::kits::Parts;
 use state::{Amount, Command, Data, Reply};
 
-use super::round::PollRound;
-use super::{PROPOSE_TIMEOUT, Poller};
 use crate::inbox::RecordStore;
-use crate::inbox::accept::AcceptError;
 use crate::metrics::notes::{ChannelWork, NoteKind};
+use crate::poll::{PROPOSE_TIMEOUT, Poller};
 use crate::replica::cluster_view::ClusterView;
 
 /// Kits whose faults one note names.
 const NAMED_MAX: usize = 5;
-/// Quantities and open moves of one fact.
-const ROWS_MAX: usize = 1_000;
-
-/// Quantities by SKU and location.
-type SkuRows<'a> = BTreeMap<(String, &'a String), OnHand>;
-
-/// Moves the quantities on hand from the records of a page to their poll.
-pub(super) fn take_on_hand(records: &mut Vec<PolledRecord>, round: &mut PollRound) {
-    records.retain_mut(|record| {
-        let ParseResult::Facts(facts) = &mut record.understood else { return true };
-        let [Fact::Erp(ErpFact::OnHand { rows, .. })] = facts.as_mut_slice() else { return true };
-        let keyed = |row: OnHand| ((row.listing.clone(), row.location.clone()), row);
-        round.on_hand.extend(rows.drain(..).map(keyed));
-        false
-    });
-}
-
-/// Adds up the products that stand for one SKU, such as an archived one and its successor. A sum names the mapped one.
-fn by_sku<'a>(data: &Data, channel: &str, rows: impl Iterator<Item = &'a OnHand>) -> SkuRows<'a> {
-    let mut sums = SkuRows::new();
-    for row in rows {
-        let sku = data.names.resolve(channel, Some(&row.listing), row.sku.as_deref());
-        let Some(sku) = sku else { continue };
-        let is_mapped =
-            data.listed_on(channel, &sku).any(|(_, listing)| listing.get().spec.id == row.listing);
-        let add = |sum: &mut OnHand| {
-            sum.units += row.units;
-            if let Some((free, more)) = sum.free.as_mut().zip(row.free.as_ref()) {
-                free.add(more);
-            }
-        };
-        let sum = sums.entry((sku, &row.location)).and_modify(add).or_insert_with(|| row.clone());
-        if is_mapped {
-            sum.listing.clone_from(&row.listing);
-        }
-    }
-    sums
-}
-
-/// The levels that follow an ERP, and for which it has no product or no location any more.
-fn unreported(data: &Data, channel: &str, rows: &SkuRows<'_>) -> Vec<(String, String)> {
-    let mut found = Vec::new();
-    for (sku, stock) in data.stock.iter() {
-        let levels = stock.levels.iter();
-        let own = levels
-            .filter(|(_, level)| level.erp.as_ref().is_some_and(|erp| erp.channel == channel));
-        found.extend(own.map(|(location, _)| (sku.to_string(), location.to_string())));
-    }
-    let is_reported = |(sku, at): &(String, String)| rows.contains_key(&(sku.clone(), at));
-    found.into_iter().filter(|level| !is_reported(level)).take(ROWS_MAX).collect()
-}
-
-/// Takes the rows of one fact.
-fn next_rows(rows: &mut impl Iterator<Item = OnHand>) -> Vec<OnHand> {
-    let (mut some, mut size) = (Vec::new(), 0);
-    while size < ROWS_MAX
-        && let Some(row) = rows.next()
-    {
-        size += 1 + row
-            .free
-            .as_ref()
-            .map_or(0, |stock| stock.reservations.len() + stock.incoming.len());
-        some.push(row);
-    }
-    some
-}
 
 /// The SKU of a product, if the ledger has it.
 fn sku_of(data: &Data, channel: &str, product: &Product) -> Option<String> {
@@ -116,34 +44,9 @@ fn change_of(data: &Data, channel: &str, kit: &Kit) -> Option<(String, Result<Pa
 }
 
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
-    /// Stores the quantities that can change the ledger.
-    pub(super) async fn report_on_hand(&self, round: &PollRound) -> Result<(), AcceptError> {
-        if round.on_hand.is_empty() {
-            return Ok(());
-        }
-        let (name, began) = (&self.channel.name, round.committed);
-        let data = self.cluster.read_state(|state| state.data().clone());
-        let all = by_sku(&data, name, round.on_hand.values());
-        let levels = unreported(&data, name, &all);
-        if !levels.is_empty() {
-            let id = format!("unreported:{}", (self.clock)());
-            self.record(id, Fact::Erp(ErpFact::Unreported(levels))).await?;
-        }
-        let mut all = all.into_values().peekable();
-        while all.peek().is_some() {
-            let mut rows = next_rows(&mut all);
-            self.cluster
-                .read_state(|state| rows.retain(|row| state.is_stock_news(name, row, began)));
-            let Some(first) = rows.first() else { continue };
-            let id = format!("on-hand:{}@{}:{}", first.listing, first.location, (self.clock)());
-            self.record(id, Fact::Erp(ErpFact::OnHand { began, rows })).await?;
-        }
-        Ok(())
-    }
-
     /// Gives the SKUs that are kits in the ERP their components, and names those that cannot have them. Also notes
     /// unreadable tills.
-    pub(super) async fn follow_kits(&self) {
+    pub(in crate::poll) async fn follow_kits(&self) {
         let is_used = || self.cluster.read_state(|state| !state.before_0_3());
         let Some(erp) = self.source.erp() else { return };
         if !is_used() {

@@ -1,0 +1,426 @@
+//! Polls an ERP. Each poll takes the same steps:
+//!
+//! 1. A *probe* asks which stock movements changed. An idle poll ends here, and commits nothing.
+//! 2. The changed movements and their orders are stored together, so that no shop sees a receipt long before its sales.
+//! 3. The stock of their products is read. A second probe finds those that moved meanwhile.
+//! 4. The rows that differ from the state go to the log.
+//!
+//! A full poll is the safety net. It also lists the orders since the cursor, and step 3 reads the next page of all
+//! products. It reads all pages after a start, on request, and if `poll.every` is set.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `window` | the overlap of probes, and the changes that are known |
+//! | `stock` | the last reading of each product; holds stock that vanishes |
+//! | `kits` | follows the bills of materials |
+
+mod kits;
+mod stock;
+mod window;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use channels::poll::PolledRecord;
+use connectors::api::ApiError;
+use connectors::erp::{ChangedRecord, Erp, ProbedList, StockSelection};
+use futures::future::try_join_all;
+use state::Millis;
+use state::channel::connections::Stage;
+use state::command::Fact;
+use state::erp::{ErpFact, OnHand, RecordMarks};
+use state::limits::{MINUTE_MS, SECOND_MS};
+use tokio::time::Instant;
+
+use super::round::PollRound;
+use super::{PROPOSE_TIMEOUT, PollPause, Poller};
+use crate::inbox::RecordStore;
+use crate::inbox::accept::AcceptError;
+use crate::metrics::notes::{ChannelWork, NoteKind};
+use crate::replica::cluster_view::ClusterView;
+use stock::StockCache;
+use window::ProbeWindow;
+
+/// Quantities and open moves of one fact.
+const ROWS_MAX: usize = 1_000;
+/// Records that are stored at once.
+const STORED_MAX: usize = 2_000;
+/// Bounds of the products whose stock is read at once. A response that is too large or too slow halves the number.
+const PAGE_MAX: usize = 2_000;
+const PAGE_MIN: usize = 125;
+/// Time between two batches of the changes that this cluster caused: its deliveries, and movements in the ledger.
+const BATCH_EVERY: Duration = Duration::from_secs(10);
+/// The lists that change without a stock movement, each with the time between its probes.
+const SIDE_LISTS: [(ProbedList, Millis); 3] = [
+    (ProbedList::TillSales, 30 * SECOND_MS),
+    (ProbedList::Products, MINUTE_MS),
+    (ProbedList::Quantities, MINUTE_MS),
+];
+/// For so long after a till sale, each poll probes the tills.
+const TILL_BUSY_FOR: Duration = Duration::from_secs(30 * 60);
+
+/// The conditions under which readings were made. A change makes them all void.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct ReadingBasis {
+    resynced: Millis,
+    is_master: bool,
+}
+
+/// The memory of an ERP's polls, while this node makes them.
+pub(super) struct ErpPolls {
+    basis: ReadingBasis,
+    moves: ProbeWindow,
+    /// True if the last probe found the marked movements. One that was deleted stays missing.
+    had_marks: bool,
+    /// The windows of [`SIDE_LISTS`].
+    sides: [ProbeWindow; 3],
+    stock: StockCache,
+    /// The product after which full polls go on.
+    after: Option<u64>,
+    page_size: usize,
+    /// True if the next full poll must read all products.
+    pub(super) is_all_requested: bool,
+    batch_at: Instant,
+    till_busy_until: Instant,
+    /// Cluster time at the last comparison of the readings with the state.
+    checked_at: Millis,
+    /// The ledger's SKUs and the catalogue's listings at the last probe of products.
+    sizes: (usize, u64),
+}
+
+impl ErpPolls {
+    /// Returns true until all products were read once.
+    pub(super) const fn needs_full_poll(&self) -> bool {
+        !self.stock.is_complete
+    }
+}
+
+/// The stock that a full poll reads after the orders.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum StockSweep {
+    OnePage,
+    AllPages,
+}
+
+/// Takes the rows of one fact.
+fn next_rows(rows: &mut impl Iterator<Item = OnHand>) -> Vec<OnHand> {
+    let (mut some, mut size) = (Vec::new(), 0);
+    while size < ROWS_MAX
+        && let Some(row) = rows.next()
+    {
+        size += 1 + row.free.as_ref().map_or(0, |stock| {
+            stock.reservations.len() + stock.promised.len() + stock.incoming.len()
+        });
+        some.push(row);
+    }
+    some
+}
+
+/// The products of the records that a window does not know.
+fn changed_products(window: &ProbeWindow, records: &[ChangedRecord]) -> BTreeSet<u64> {
+    let news = records.iter().filter(|record| window.is_news(record));
+    news.flat_map(|record| &record.products).copied().collect()
+}
+
+impl<A: ClusterView, S: RecordStore> Poller<A, S> {
+    /// Creates the memory of an ERP's polls, or replaces one that is void.
+    pub(super) fn prepare_erp(&self, polls: &mut Option<ErpPolls>) {
+        if self.source.erp().is_none() {
+            return;
+        }
+        let (name, overlap) = (&self.channel.name, self.channel.poll.overlap.0);
+        let is_master = self.cluster.read_state(|state| state.is_master(name));
+        let basis = ReadingBasis { resynced: self.database().resynced, is_master };
+        if polls.as_ref().is_some_and(|polls| polls.basis == basis) {
+            return;
+        }
+        let PollRound { since, began, .. } = self.begin(0);
+        *polls = Some(ErpPolls {
+            basis,
+            moves: ProbeWindow::new(since, overlap),
+            had_marks: true,
+            sides: SIDE_LISTS.map(|_| ProbeWindow::new(began, overlap)),
+            stock: StockCache::default(),
+            after: None,
+            page_size: PAGE_MAX,
+            is_all_requested: false,
+            batch_at: Instant::now(),
+            till_busy_until: Instant::now(),
+            checked_at: 0,
+            sizes: (0, 0),
+        });
+    }
+
+    /// Makes a quick poll. `round` gets the duration of the probe, and the time of its newest change.
+    pub(super) async fn poll_erp(
+        &self,
+        erp: &dyn Erp,
+        polls: &mut ErpPolls,
+        round: &mut PollRound,
+    ) -> Result<(), PollPause> {
+        let is_batch_due = polls.batch_at <= Instant::now();
+        if is_batch_due {
+            polls.batch_at = Instant::now() + BATCH_EVERY;
+            self.recheck(polls);
+        }
+        self.probe_sides(erp, polls).await?;
+        let may_wait = !is_batch_due && polls.stock.stale.is_empty();
+        (round.took, round.newest) = self.follow_moves(erp, polls, may_wait).await?;
+        if polls.stock.is_complete && !polls.stock.stale.is_empty() {
+            let products = polls.stock.stale.iter().take(polls.page_size).copied().collect();
+            let selection = StockSelection::Products(products);
+            self.read_stock(erp, polls, &selection, round.committed).await?;
+        }
+        Ok(self.report_stock(polls).await?)
+    }
+
+    /// Reads one page of a full poll. Returns true if it was the last.
+    pub(super) async fn next_erp_page(
+        &self,
+        erp: &dyn Erp,
+        polls: &mut ErpPolls,
+        round: &mut PollRound,
+    ) -> Result<bool, PollPause> {
+        if round.page.is_none() {
+            polls.moves.widen();
+        }
+        if round.page.is_none() || round.delays > 0 || round.sweep.is_some() {
+            self.follow_moves(erp, polls, false).await?;
+        }
+        let Some(sweep) = round.sweep else {
+            let page = self.source.changes(round.from, round.page.as_deref()).await;
+            if self.keep_page(round, page).await? {
+                (round.sweep, round.delays) = (Some(self.begin_sweep(polls)), 0);
+            }
+            return Ok(false);
+        };
+        let page = StockSelection::Page { after: polls.after, size: polls.page_size };
+        let next = self.read_stock(erp, polls, &page, round.committed).await?;
+        polls.stock.is_complete |= next.is_none();
+        self.report_stock(polls).await?;
+        (polls.after, round.delays) = (next, 0);
+        if next.is_none() {
+            polls.page_size = PAGE_MAX.min(polls.page_size * 2);
+            self.report_missing(&polls.stock).await?;
+        } else if sweep == StockSweep::AllPages || polls.needs_full_poll() {
+            return Ok(false);
+        }
+        self.finish(round).await?;
+        polls.is_all_requested = false;
+        Ok(true)
+    }
+
+    fn begin_sweep(&self, polls: &mut ErpPolls) -> StockSweep {
+        let is_routine = !polls.is_all_requested
+            && self.channel.poll.every.is_none()
+            && self.stage() == Stage::Done
+            && !self.is_counting();
+        if is_routine {
+            return StockSweep::OnePage;
+        }
+        polls.after = None;
+        StockSweep::AllPages
+    }
+
+    /// Returns true if a person has asked to take the ERP's quantities.
+    fn is_counting(&self) -> bool {
+        self.cluster.read_state(|state| {
+            let channel = state.data().channels.get(&self.channel.name);
+            channel.is_some_and(|channel| channel.erp.opening.is_some())
+        })
+    }
+
+    /// Finds the products whose levels have left their master's last reading.
+    fn recheck(&self, polls: &mut ErpPolls) {
+        if !polls.basis.is_master || !polls.stock.is_complete {
+            return;
+        }
+        let name = &self.channel.name;
+        let data = self.cluster.read_state(|state| state.data().clone());
+        if std::mem::replace(&mut polls.checked_at, data.now) != data.now {
+            polls.stock.recheck(&data, name, |row| {
+                self.cluster.read_state(|state| state.is_stock_news(name, row, state.data().now))
+            });
+        }
+    }
+
+    /// Probes those of [`SIDE_LISTS`] that are due.
+    async fn probe_sides(&self, erp: &dyn Erp, polls: &mut ErpPolls) -> Result<(), ApiError> {
+        let sizes = self.cluster.read_state(|state| {
+            (state.data().stock.len(), state.catalogue_counts(&self.channel.name).listings)
+        });
+        for ((list, rest_ms), window) in SIDE_LISTS.into_iter().zip(&mut polls.sides) {
+            let now = (self.clock)();
+            let is_urgent = match list {
+                ProbedList::TillSales => Instant::now() < polls.till_busy_until,
+                ProbedList::Products => sizes != polls.sizes,
+                ProbedList::Moves(_) | ProbedList::Quantities => false,
+            };
+            if !is_urgent && !window.has_rested(now, rest_ms) {
+                continue;
+            }
+            let records = match erp.probe(list, window.since(now)).await {
+                Ok(probe) => probe.records,
+                Err(error) if error.passes() => return Err(error),
+                // Sales must still be read. The next full poll reads the same models, and reports the error.
+                Err(_) => Vec::new(),
+            };
+            let products = changed_products(window, &records);
+            if list == ProbedList::TillSales && !products.is_empty() {
+                polls.till_busy_until = Instant::now() + TILL_BUSY_FOR;
+            } else if list == ProbedList::Quantities {
+                // A repaired permission changes no record. One held product stands for all.
+                polls.stock.stale.extend(polls.stock.held.first());
+            }
+            polls.stock.stale.extend(products);
+            window.advance(now, &records);
+        }
+        polls.sizes = sizes;
+        Ok(())
+    }
+
+    /// Stores the changed movements and their orders. With `may_wait`, changes of deliveries alone are left to a later
+    /// poll. Returns the duration of the probe, and the time of the newest change.
+    async fn follow_moves(
+        &self,
+        erp: &dyn Erp,
+        polls: &mut ErpPolls,
+        may_wait: bool,
+    ) -> Result<(Duration, Option<Millis>), PollPause> {
+        let (now, requested_at) = ((self.clock)(), Instant::now());
+        let since = polls.moves.since(now);
+        let probe = erp.probe(ProbedList::Moves(self.database().marks), since).await?;
+        let took = requested_at.elapsed();
+        let news: Vec<ChangedRecord> =
+            probe.records.iter().filter(|record| polls.moves.is_news(record)).cloned().collect();
+        let newest = news.iter().filter_map(|record| record.written).max();
+        if !news.is_empty() {
+            if may_wait && news.iter().all(|record| record.is_delivery) {
+                return Ok((took, newest));
+            }
+            let records = erp.read_moves(&news, since).await?;
+            self.check_probed(erp, polls.basis, probe.marks, &news).await?;
+            self.record_new_sales(&records);
+            self.keep_together(records).await?;
+            polls.stock.stale.extend(news.iter().flat_map(|record| &record.products));
+        } else if polls.had_marks && probe.marks.is_none() {
+            self.check_database().await?;
+        }
+        polls.had_marks = probe.marks.is_some();
+        polls.moves.advance(now, &probe.records);
+        Ok((took, newest))
+    }
+
+    /// Fails unless the database's changes may be reported. It saves the calls for the marks that a probe has confirmed.
+    async fn check_probed(
+        &self,
+        erp: &dyn Erp,
+        basis: ReadingBasis,
+        confirmed: Option<RecordMarks>,
+        moves: &[ChangedRecord],
+    ) -> Result<(), PollPause> {
+        let marks = match confirmed {
+            Some(marks) => erp.check_probed(marks, moves).await?,
+            None => None,
+        };
+        let database = self.database();
+        if database.resynced != basis.resynced {
+            return Err(PollPause::Restored);
+        }
+        let is_used = self.cluster.read_state(|state| !state.before_0_4());
+        if is_used && marks.is_some() && database.is_followed() {
+            return self.record_marks(&database, marks).await;
+        }
+        self.check_database().await
+    }
+
+    async fn keep_together(&self, records: Vec<PolledRecord>) -> Result<(), AcceptError> {
+        let mut rest = records.into_iter().peekable();
+        while rest.peek().is_some() {
+            let some: Vec<PolledRecord> = rest.by_ref().take(STORED_MAX).collect();
+            try_join_all(some.into_iter().map(|record| self.keep_record(record))).await?;
+        }
+        Ok(())
+    }
+
+    /// Reads stock into the cache. Returns the product after which the next page begins.
+    async fn read_stock(
+        &self,
+        erp: &dyn Erp,
+        polls: &mut ErpPolls,
+        selection: &StockSelection,
+        poll_began: Millis,
+    ) -> Result<Option<u64>, PollPause> {
+        let committed = tokio::time::timeout(PROPOSE_TIMEOUT, self.intake.wait_committed()).await;
+        committed.map_err(|_| AcceptError::NotAgreed)?;
+        let began = if polls.basis.is_master {
+            self.cluster.read_state(|state| state.data().now).max(poll_began)
+        } else {
+            poll_began
+        };
+        let read = erp.stock(selection).await;
+        if matches!(read, Err(ApiError::Unreadable(_) | ApiError::Unreachable(_))) {
+            polls.page_size = PAGE_MIN.max(polls.page_size / 2);
+        }
+        let page = read?;
+        let since = polls.moves.since((self.clock)());
+        let probe = erp.probe(ProbedList::Moves(self.database().marks), since).await?;
+        self.check_probed(erp, polls.basis, probe.marks, &[]).await?;
+        self.keep_together(page.records).await?;
+        let (changed, next) = (changed_products(&polls.moves, &probe.records), page.next);
+        let was_requested = |id: u64| match selection {
+            StockSelection::Products(ids) => ids.contains(&id),
+            StockSelection::Page { after, .. } => {
+                Some(id) > *after && next.is_none_or(|last| id <= last)
+            }
+        };
+        polls.stock.replace(was_requested, page.products, began, &changed);
+        Ok(next)
+    }
+
+    /// Stores the fresh readings that can change the ledger.
+    async fn report_stock(&self, polls: &mut ErpPolls) -> Result<(), AcceptError> {
+        if !polls.stock.is_complete || polls.stock.fresh.is_empty() {
+            return Ok(());
+        }
+        let name = &self.channel.name;
+        let data = self.cluster.read_state(|state| state.data().clone());
+        for (began, all) in polls.stock.fresh_rows(&data, name, polls.basis.is_master) {
+            let mut all = all.into_iter().peekable();
+            while all.peek().is_some() {
+                let mut rows = next_rows(&mut all);
+                self.cluster
+                    .read_state(|state| rows.retain(|row| state.is_stock_news(name, row, began)));
+                let Some(first) = rows.first() else { continue };
+                let id = format!("on-hand:{}@{}:{}", first.listing, first.location, (self.clock)());
+                self.record(id, Fact::Erp(ErpFact::OnHand { began, rows })).await?;
+            }
+        }
+        polls.stock.fresh.clear();
+        self.note_vanished(polls.stock.held.len());
+        Ok(())
+    }
+
+    /// Reports the levels whose products are gone, unless a permission may hide them.
+    async fn report_missing(&self, stock: &StockCache) -> Result<(), AcceptError> {
+        let data = self.cluster.read_state(|state| state.data().clone());
+        let mut levels = stock.unreported(&data, &self.channel.name);
+        let vanished = if stock.is_empty() && !self.is_counting() {
+            levels.iter().map(|(sku, _)| sku).collect::<BTreeSet<_>>().len()
+        } else {
+            stock.held.len()
+        };
+        self.note_vanished(vanished);
+        if vanished > 0 || levels.is_empty() {
+            return Ok(());
+        }
+        levels.truncate(ROWS_MAX);
+        let id = format!("unreported:{}", (self.clock)());
+        self.record(id, Fact::Erp(ErpFact::Unreported(levels))).await
+    }
+
+    pub(super) fn note_vanished(&self, products: usize) {
+        let note = (products > 0).then(|| NoteKind::StockVanished(products).into());
+        self.metrics.notes.set(&self.channel.name, ChannelWork::Stock, note);
+    }
+}
