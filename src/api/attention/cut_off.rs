@@ -11,7 +11,7 @@ use state::{Command, Data, NodeId};
 
 use super::{faults, reports};
 use crate::AdminApi;
-use model::conditions::Code;
+use model::conditions::{Code, Condition};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long channels stay cut off after the nodes have changed. A new poller or a restarted node reports its fault meanwhile.
@@ -56,6 +56,11 @@ pub(super) fn signals(admin: &AdminApi, data: &Data) -> Vec<ReportedError> {
     let is_failing =
         |name: &&str| admin.metrics.poll_rate_of(name).is_some_and(|rate| rate.is_cut_off);
     data.channels.keys().map(String::as_str).filter(is_failing).map(signal).collect()
+}
+
+/// The faults of a channel that the live nodes report. It does not lock the replica.
+pub(crate) fn channel_faults(admin: &AdminApi, data: &Data, name: &str) -> Vec<Condition> {
+    faults::reported(admin, &admin.raft.status(), data, Some(name), Vec::new())
 }
 
 /// The channels that are cut off, and those with a lesser fault that voids only an audit. It does not lock the replica.
@@ -113,8 +118,6 @@ fn news(admin: &AdminApi, nodes: &LiveNodes, is_takeover: bool) -> Option<Attent
 
 #[cfg(test)]
 mod tests {
-    use model::conditions::Condition;
-
     use super::*;
 
     // The last report of a dead node would stop raises forever, and its healthy disk would allow them.

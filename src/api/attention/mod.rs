@@ -47,7 +47,7 @@ use tokio_util::sync::CancellationToken;
 use crate::http::extract::{Json, Query};
 use crate::http::route::{Route, routes};
 use crate::{AdminApi, Problem, audits};
-pub(crate) use cut_off::channels_lacking_orders;
+pub(crate) use cut_off::{channel_faults, channels_lacking_orders};
 use findings::Findings;
 use model::attention::{AttentionItem, AttentionList, AttentionQuery, TestMessage};
 

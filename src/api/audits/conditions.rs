@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use state::audit::{AuditGap, Defect, Finding, FindingSubject, Obstacle, Uncontrolled};
+use state::audit::{AuditGap, Defect, Deviation, Finding, FindingSubject, Obstacle, Uncontrolled};
 use state::limits::PAID_WITHIN_MS;
 use state::{Data, Millis};
 
+use super::masters::DoubtedMaster;
 use super::overview::AuditView;
 use crate::attention::findings::Findings;
 use crate::attention::items::{named, product};
@@ -39,7 +40,7 @@ pub(crate) fn list(found: &mut Findings, data: &Data, views: &[AuditView]) {
             found.add(condition);
         }
         let open = located(view).filter(|finding| !finding.finding.is_repaired);
-        for one in open.filter(|finding| !finding.is_asked_by_catalogue(data)) {
+        for one in open.filter(|finding| !finding.needs_no_item(data)) {
             by_fix
                 .entry((one.code(), view.channel.as_deref(), one.obstacle().0))
                 .or_default()
@@ -58,10 +59,13 @@ pub(crate) fn is_incomplete(view: &AuditView) -> bool {
     view.audit.report.as_ref().is_some_and(|report| report.gap.is_some())
 }
 
-/// The reason why an audit proves too little. Missing orders are not listed for attention, because their cause is.
-pub(super) fn shortcoming(view: &AuditView) -> Option<Condition> {
+/// The reasons why an audit proves too little. Missing orders and doubted masters are not listed for attention, because their
+/// causes are.
+pub(super) fn shortcomings(view: &AuditView) -> Vec<Condition> {
     let channel = view.channel.as_deref().unwrap_or_default();
-    of_audit(view).or_else(|| view.lacks_orders.then(|| Condition::audit_awaits_orders(channel)))
+    let own = of_audit(view)
+        .or_else(|| view.lacks_orders.then(|| Condition::audit_awaits_orders(channel)));
+    own.into_iter().chain(view.doubted.iter().map(DoubtedMaster::condition)).collect()
 }
 
 /// The condition of an audit that is overdue or incomplete.
@@ -118,9 +122,24 @@ const fn advice(obstacle: Obstacle) -> (&'static str, &'static str) {
     }
 }
 
+/// The name of a deviation in the API, and the advice for it.
+const fn master_advice(deviation: Deviation) -> (&'static str, &'static str) {
+    match deviation {
+        Deviation::Rejected => (
+            "rejected",
+            "That number was rejected here. Count the product in the ERP, or accept the ERP's number.",
+        ),
+        Deviation::Written => (
+            "written",
+            "The stock was changed here, and the next report replaces that. Make the change there too, or undo it here.",
+        ),
+        Deviation::Undecided => advice(Obstacle::Undecided),
+    }
+}
+
 impl LocatedFinding<'_> {
-    /// Returns true if the catalogue has a condition for the same cause, which does not wait for an audit.
-    fn is_asked_by_catalogue(&self, data: &Data) -> bool {
+    /// Returns true if a person chose the cause, or if it has a condition that does not wait for an audit.
+    fn needs_no_item(&self, data: &Data) -> bool {
         match (&self.finding.defect, &self.view.channel, self.subject) {
             (
                 Defect::Uncontrolled(Uncontrolled::OtherSku),
@@ -130,7 +149,7 @@ impl LocatedFinding<'_> {
                 let entry = data.catalogues.entries.get(&ItemId::new(channel.as_str(), id.clone()));
                 entry.is_some_and(|entry| entry.get().needs_person())
             }
-            (defect, ..) => *defect == Defect::SellsAtZero,
+            (defect, ..) => matches!(defect, Defect::SellsAtZero | Defect::MasterDiffers(_)),
         }
     }
 
@@ -160,15 +179,20 @@ impl LocatedFinding<'_> {
             Defect::OrderDiffers => Code::OrderDiffers,
             Defect::CommittedDiffers => Code::CommittedDiffers,
             Defect::FreeDiffers => Code::FreeDiffers,
+            Defect::MasterDiffers(_) => Code::MasterDiffers,
             Defect::NegativeOnHand => Code::NegativeOnHand,
             Defect::SharesDiffer => Code::SharesDiffer,
             Defect::HoldDiffers => Code::HoldDiffers,
         }
     }
 
-    /// The name of a wrong quantity's obstacle, and the advice for it.
+    /// The name of a wrong quantity's cause, and the advice for it.
     const fn obstacle(&self) -> (&'static str, &'static str) {
-        if let Defect::Quantity(reason) = &self.finding.defect { advice(*reason) } else { ("", "") }
+        match &self.finding.defect {
+            Defect::Quantity(reason) => advice(*reason),
+            Defect::MasterDiffers(deviation) => master_advice(*deviation),
+            _ => ("", ""),
+        }
     }
 
     fn key(&self) -> String {
@@ -181,6 +205,7 @@ impl LocatedFinding<'_> {
             FindingSubject::OnHand(sku, location) => format!("/on_hand/{sku}/{location}"),
             FindingSubject::Committed(sku, location) => format!("/committed/{sku}/{location}"),
             FindingSubject::Free(sku, location) => format!("/free/{sku}/{location}"),
+            FindingSubject::Master(sku, location) => format!("/master/{sku}/{location}"),
             FindingSubject::Shares(sku) => format!("/shares/{sku}"),
         }
     }
@@ -197,6 +222,7 @@ impl LocatedFinding<'_> {
             FindingSubject::Listing(_) => (goods.or_else(title), None),
             FindingSubject::OnHand(_, at)
             | FindingSubject::Committed(_, at)
+            | FindingSubject::Master(_, at)
             | FindingSubject::Free(_, at) => (goods, Some(at)),
             FindingSubject::Quantity(_) | FindingSubject::Order(_) | FindingSubject::Shares(_) => {
                 (goods, None)
@@ -208,6 +234,7 @@ impl LocatedFinding<'_> {
             ("product", goods.unwrap_or_default()),
             ("listing", named(label)),
             ("number", named(label)),
+            ("master", named(label)),
             ("location", location.map(|at| named(at)).unwrap_or_default()),
             ("found", found.to_string()),
             ("expected", expected.to_string()),

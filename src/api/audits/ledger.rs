@@ -1,5 +1,5 @@
 //! The audit of the ledger's own levels: none has fewer than 0 units on hand, each commits the units of its open orders,
-//! and the shares of a split SKU add up.
+//! each agrees with its master, and the shares of a split SKU add up.
 //!
 //! The leader runs it. It is here and not in `node`, because it reads the history on a thread of its own, as requests do.
 
@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use cluster::Role;
 use state::audit::{
-    AuditEvent, AuditReport, Defect, Finding, FindingSubject, Findings, bound_findings,
+    AuditEvent, AuditProgress, AuditReport, AuditStep, Defect, Deviation, Finding, FindingSubject,
+    Findings, bound_findings,
 };
 use state::channel::connections::Stage;
 use state::ledger::MovementKind;
@@ -16,11 +17,12 @@ use state::order::OrderSet;
 use state::{Command, Data, Id};
 use tokio::time::sleep;
 
+use super::feeds;
 use super::overview::EVERY_MS;
 use crate::stock::shortfalls::order_line;
 use crate::{AdminApi, Problem};
 use base::clock::now_ms;
-use node::poll::audit::due_at;
+use node::poll::audit::{awaits_masters, due_at};
 use node::replica::history::{History, HistoryError};
 use tokio::time::Instant;
 
@@ -52,11 +54,19 @@ pub(crate) async fn run(admin: &AdminApi) {
 
 /// Runs an audit if one is due, or else looks at the open findings.
 async fn step(admin: &AdminApi, follow_up_at: &mut Instant) -> Result<(), Problem> {
-    let (audit, since) = {
+    let (audit, since, must_wait) = {
         let replica = admin.read();
         let audits = &replica.state().data().audits;
-        (audits.of(None), audits.since)
+        (audits.of(None), audits.since, awaits_masters(replica.state(), now_ms()))
     };
+    if must_wait {
+        if audit.progress.is_none() {
+            let progress = AuditProgress { step: AuditStep::Quantities, done: 0, total: 0 };
+            let event = AuditEvent::Progress(progress);
+            admin.change(&Command::Audit { channel: None, event }).await?;
+        }
+        return Ok(());
+    }
     let (now, began) = (now_ms(), Instant::now());
     let is_due =
         audit.is_requested() || due_at(&audit, EVERY_MS).unwrap_or(since + MINUTE_MS) <= now;
@@ -112,8 +122,15 @@ async fn collect_findings(admin: &AdminApi) -> Result<Findings, Problem> {
         let open: Vec<u64> = replica.state().order_index().ranks(OrderSet::Open, None).collect();
         (replica.state().data().clone(), open, replica.history())
     };
-    let found = base::task::blocking(move || compare(&data, &open, &history)).await?;
-    found.map_err(|error| Problem::internal(error.to_string()))
+    let has_masters = !admin.read().state().before_0_5();
+    let found = base::task::blocking(move || -> Result<Findings, HistoryError> {
+        let mut findings = compare(&data, &open, &history)?;
+        if has_masters {
+            findings.extend(compare_with_masters(&data, &history)?);
+        }
+        Ok(findings)
+    });
+    found.await?.map_err(|error| Problem::internal(error.to_string()))
 }
 
 fn compare(data: &Data, open: &[u64], history: &History) -> Result<Findings, HistoryError> {
@@ -142,6 +159,8 @@ fn compare(data: &Data, open: &[u64], history: &History) -> Result<Findings, His
             }
             if let Some(erp) = level.erp.as_deref()
                 && erp.unexplained_since.is_some_and(|since| since + COPIED_WITHIN_MS <= now)
+                // All demand in a master is rightly off sale.
+                && data.master_of(sku, &location).is_none()
                 // A difference on hand is a drift.
                 && level.compared_with(&erp.channel).is_none_or(|comparison| comparison.on_hand >= level.on_hand)
             {
@@ -159,6 +178,36 @@ fn compare(data: &Data, open: &[u64], history: &History) -> Result<Findings, His
             {
                 let subject = FindingSubject::Committed(key.0, key.1);
                 findings.insert(subject, finding(Defect::CommittedDiffers, committed, ordered));
+            }
+        }
+    }
+    Ok(findings)
+}
+
+/// The levels that differ from their ERP or their feed. Nothing but its readings can change a mirror.
+fn compare_with_masters(data: &Data, history: &History) -> Result<Findings, HistoryError> {
+    let (mut findings, now) = (Findings::new(), now_ms());
+    let on_hand = |sku: &Id, at: &Id| data.level(sku, at).unwrap_or_default().on_hand;
+    let mut add = |master: &Id, sku: &Id, location: &Id, deviation: Deviation, expected: i64| {
+        let finding = Finding {
+            sku: Some(sku.clone()),
+            label: master.clone(),
+            found: on_hand(sku, location),
+            expected,
+            ..Finding::new(Defect::MasterDiffers(deviation), now)
+        };
+        findings.insert(FindingSubject::Master(sku.clone(), location.clone()), finding);
+    };
+    for level in feeds::differing(data, history)? {
+        let expected = on_hand(&level.sku, &level.location) - level.surplus;
+        add(&level.feed, &level.sku, &level.location, Deviation::Written, expected);
+    }
+    for (sku, stock) in data.stock.iter() {
+        for (location, level) in stock.levels.iter() {
+            if let Some(compared) = &level.compared
+                && let Some((deviation, expected)) = data.audit_erp_level(sku, &location, &level)
+            {
+                add(&compared.channel, sku, &location, deviation, expected);
             }
         }
     }

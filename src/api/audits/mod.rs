@@ -5,9 +5,13 @@
 //! | `overview` | the state of each audit, and the numbers of verified listings |
 //! | `conditions` | findings as conditions |
 //! | `ledger` | the audit of the ledger's own levels |
+//! | `masters` | the listings that the master of their stock does not confirm |
+//! | `feeds` | the levels that differ from their feed |
 
 pub(crate) mod conditions;
+mod feeds;
 pub(crate) mod ledger;
+mod masters;
 pub(crate) mod overview;
 
 use axum::extract::State;
@@ -51,7 +55,7 @@ async fn list(
 
 /// Starts audits now. Each is `requested` until it has ended.
 ///
-/// An audit records the orders that it finds missing, and has wrong quantities corrected.
+/// An audit reads the masters of the stock again, records the orders that it finds missing, and has wrong quantities corrected.
 #[utoipa::path(post, path = "/v1/audits", operation_id = "start_audits", tag = "channels", params(AuditQuery),
     responses((status = 200, body = AuditOverview), (status = 404, body = Problem),
         (status = 409, description = "The channel has no API", body = Problem)))]
@@ -59,15 +63,19 @@ async fn start(
     State(admin): State<AdminApi>,
     Query(query): Query<AuditQuery>,
 ) -> Result<Json<AuditOverview>, Problem> {
-    for AuditView { channel, status, .. } in selected(&admin, &query)? {
-        if status != AuditStatus::NoApi {
-            admin.change(&Command::Audit { channel, event: AuditEvent::Requested }).await?;
-        } else if let Some(name) = &query.channel {
-            return Err(Problem::conflict(
-                "no_api",
-                format!("{name:?} has no api, so it cannot be audited"),
-            ));
-        }
+    let mut audits = selected(&admin, &query)?;
+    audits.retain(|audit| audit.status != AuditStatus::NoApi);
+    if let Some(name) = &query.channel
+        && audits.iter().all(|audit| audit.channel.is_none())
+    {
+        return Err(Problem::conflict(
+            "no_api",
+            format!("{name:?} has no api, so it cannot be audited"),
+        ));
+    }
+    // The ledger's request goes first, because the others wait for the readings that it starts.
+    for AuditView { channel, .. } in audits.into_iter().rev() {
+        admin.change(&Command::Audit { channel, event: AuditEvent::Requested }).await?;
     }
     Ok(Json(overview(&selected(&admin, &query)?)))
 }
@@ -85,7 +93,7 @@ async fn findings(
     let (first, views) =
         (cursor.map_err(|_| view::no_cursor())?.unwrap_or(0), selected(&admin, &query)?);
     let page = admin.read_state(move |frozen, _| {
-        let errors: Vec<_> = views.iter().filter_map(conditions::shortcoming).collect();
+        let errors: Vec<_> = views.iter().flat_map(conditions::shortcomings).collect();
         let mut found: Vec<_> = views.iter().flat_map(conditions::located).collect();
         found.sort_by_cached_key(|finding| {
             (finding.finding.is_repaired, finding.code().spec().severity)

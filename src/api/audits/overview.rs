@@ -6,8 +6,9 @@ use std::fmt::Write as _;
 use state::audit::{self, Audit, Defect, FindingSubject, Uncontrolled};
 use state::channel::connections::Stage;
 use state::limits::{HOUR_MS, MINUTE_MS};
-use state::{Millis, State};
+use state::{Id, Millis, State};
 
+use super::masters::{self, DoubtedMaster};
 use crate::AdminApi;
 use crate::attention::channels_lacking_orders;
 use base::clock::{now_ms, rfc3339};
@@ -39,19 +40,35 @@ pub(crate) struct AuditView {
     known_listings: u64,
     /// True if the channel's orders cannot be read or recorded. Its targets may then include sold units.
     pub(super) lacks_orders: bool,
+    /// The names of the listings whose stock differs from its master's; `None` if that is unknown.
+    differing: Option<BTreeSet<Id>>,
+    /// The masters in doubt. Only the ledger's audit has them.
+    pub(super) doubted: Vec<DoubtedMaster>,
 }
 
 /// The audits of all channels, and last that of the ledger. Cheap.
 pub(crate) fn views(admin: &AdminApi, state: &State) -> Vec<AuditView> {
     let (config, data, now) = (&admin.config, state.data(), now_ms());
     let lacking_orders = channels_lacking_orders(admin, data);
+    let doubted = masters::doubted(admin, state, &lacking_orders);
+    let differing = masters::differing_listings(data);
     let view = |channel: Option<&str>, every: Millis, since: Millis| {
         let audit = data.audits.of(channel);
         let is_scheduled = every > 0 && !state.before_0_4();
         let due_at =
             is_scheduled.then(|| due_at(&audit, every).unwrap_or(data.audits.since).max(since));
         let (status, channel) = (status(&audit, due_at, now), channel.map(Into::into));
-        AuditView { channel, audit, status, due_at, now, known_listings: 0, lacks_orders: false }
+        AuditView {
+            channel,
+            audit,
+            status,
+            due_at,
+            now,
+            known_listings: 0,
+            lacks_orders: false,
+            differing: None,
+            doubted: Vec::new(),
+        }
     };
     let channels = data.channels.iter().map(|(name, channel)| {
         let definition = &channel.definition;
@@ -74,9 +91,19 @@ pub(crate) fn views(admin: &AdminApi, state: &State) -> Vec<AuditView> {
             // Nobody buys by the quantities of an ERP, and its polls compare them.
             (false, true) => 0,
         };
+        if view.known_listings > 0 && !doubted.iter().any(|master| master.supplies(data, channel)) {
+            view.differing =
+                differing.as_ref().map(|all| all.get(name).cloned().unwrap_or_default());
+        }
         view
     });
-    channels.chain([view(None, EVERY_MS, 0)]).collect()
+    let mut all: Vec<AuditView> = channels.collect();
+    let mut ledger = AuditView { doubted, ..view(None, EVERY_MS, 0) };
+    if ledger.status == AuditStatus::Complete && !ledger.doubted.is_empty() {
+        ledger.status = AuditStatus::Incomplete;
+    }
+    all.push(ledger);
+    all
 }
 
 fn status(audit: &Audit, due_at: Option<Millis>, now: Millis) -> AuditStatus {
@@ -112,6 +139,10 @@ pub(crate) fn overview(views: &[AuditView]) -> AuditOverview {
         // Writing to a `String` cannot fail.
         let _ = write!(verification.text, " Orders from {} may be missing.", names.join(", "));
     }
+    for master in views.iter().flat_map(|view| &view.doubted) {
+        // Writing to a `String` cannot fail.
+        let _ = write!(verification.text, " Stock from {} is unconfirmed.", master.name());
+    }
     AuditOverview { verification, audits }
 }
 
@@ -130,7 +161,7 @@ impl AuditView {
     }
 
     fn verification(&self) -> Verification {
-        let (mut wrong, mut unlinked, mut ids) = (0, 0, BTreeSet::new());
+        let (mut wrong, mut unlinked, mut ids) = (0_u64, 0, BTreeSet::new());
         // Findings about quantities come first. A listing with two findings counts once.
         for (subject, finding) in self.audit.open() {
             let is_unlinked = matches!(
@@ -150,7 +181,12 @@ impl AuditView {
                 _ => {}
             }
         }
-        let is_void = self.lacks_orders || self.status == AuditStatus::Overdue;
+        for name in self.differing.iter().flatten() {
+            let own = self.audit.findings.get(&FindingSubject::Quantity(name.clone()));
+            wrong += u64::from(own.is_none_or(|finding| finding.is_repaired));
+        }
+        let is_void =
+            self.lacks_orders || self.differing.is_none() || self.status == AuditStatus::Overdue;
         let report = if is_void { None } else { self.audit.report.as_ref() };
         let (compared, ended) =
             report.and_then(|report| Some((report.compared?, report.ended))).unwrap_or_default();
@@ -262,6 +298,8 @@ mod tests {
                 now: MINUTE_MS,
                 known_listings: 2,
                 lacks_orders,
+                differing: Some(BTreeSet::new()),
+                doubted: Vec::new(),
             }
         };
         assert_eq!(

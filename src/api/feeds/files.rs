@@ -29,7 +29,7 @@ pub(super) struct FeedFile {
     pub(super) counted_at: Option<String>,
 }
 
-pub(super) fn last_change<'a>(data: &'a Data, feed: &str) -> Option<(u64, &'a Change)> {
+pub(crate) fn last_change<'a>(data: &'a Data, feed: &str) -> Option<(u64, &'a Change)> {
     let mut changes = data.changes.by_id().iter().rev().map(|(id, change)| (*id, change));
     changes.find(|(_, change)| change.header.feed.as_deref() == Some(feed))
 }

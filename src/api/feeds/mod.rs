@@ -24,6 +24,7 @@ use crate::http::route::{Route, routes};
 pub(crate) use attempts::last_error;
 use base::clock::{now_ms, rfc3339};
 use files::FeedFile;
+pub(crate) use files::last_change;
 use model::OpenEnum;
 use model::changes::DryRun;
 use model::feeds::{FeedDefinition, FeedDetails, FeedResult, FeedStatus, MissingLevels};

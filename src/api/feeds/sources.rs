@@ -116,20 +116,22 @@ async fn download(
     Ok(FeedFile { bytes, counted_at: changed.filter(|at| *at <= now).map(rfc3339) })
 }
 
-/// The feed with a URL that has been due for the longest time.
+/// The feed with a URL that has been due for the longest time. A requested audit makes each one due.
 fn due(admin: &AdminApi) -> Option<(String, StockFeed)> {
+    let replica = admin.read();
+    let data = replica.state().data();
     let due_at = |feed: &StockFeed| {
         let every = feed.settings.every_ms?;
         if matches!(feed.settings.source, FeedSource::Upload(_)) {
             return None;
         }
         let pause = if feed.error.is_some() { every.min(RETRY_MS) } else { every };
+        let tried = if data.owes_file(feed) { None } else { feed.tried };
         let retry = feed.attempts.map_or(0, |open| open.began + attempts::ATTEMPT_MS_MAX);
-        let at = feed.tried.map_or(0, |tried| tried + pause).max(retry);
+        let at = tried.map_or(0, |tried| tried + pause).max(retry);
         (at <= now_ms() && attempts::may_begin(admin, feed, None)).then_some(at)
     };
-    let replica = admin.read();
-    let feeds = replica.state().data().changes.feeds().iter();
+    let feeds = data.changes.feeds().iter();
     let due = feeds.filter_map(|(name, feed)| Some((due_at(feed)?, name, feed)));
     due.min_by_key(|(at, ..)| *at).map(|(_, name, feed)| (name.clone(), feed.clone()))
 }

@@ -633,6 +633,9 @@ codes! {
     FreeDiffers = free_differs(product, location, found, expected): Mismatch, Warning, OpenSku,
         "The ERP has {found:unit} of {product} free at {location}, and the known orders leave {expected}. The difference is off sale.",
         "Look at the product's reservations in the ERP. Cancel those of orders that have ended, and retry orders that failed here.";
+    MasterDiffers = master_differs(master, product, location, found, expected, cause, advice): Mismatch, Warning, OpenSku,
+        "{product} has {found} on hand at {location}, but {expected} according to {master}.",
+        "{advice}";
     NegativeOnHand = negative_on_hand(product, location, found): Mismatch, Warning, OpenSku,
         "{product} has {found} on hand at {location}: more was shipped than was there.",
         "Count it, or record the missing receipt.";
@@ -647,6 +650,9 @@ codes! {
     AuditAwaitsOrders = audit_awaits_orders(channel): Audit, Warning, OpenChannel,
         "The audit of {channel} verifies nothing, because new orders cannot be read or recorded.",
         "Fix the problem of the shop or the server that is listed under Needs attention.";
+    AuditAwaitsMaster = audit_awaits_master(master, cause, advice): Audit, Warning, Audit,
+        "The audit cannot verify the stock that {master} reports.",
+        "{advice}";
     AuditLacksList = audit_lacks_list(channel): Audit, Warning, Audit,
         "The audit of {channel} is incomplete: its list of listings could not be read in full.",
         "Check that the shop is up, and allows its products to be read. It is tried again automatically.";

@@ -109,13 +109,15 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             let (is_used, catalogue_read) = self
                 .cluster
                 .read_state(|state| (!state.before_0_4(), state.data().catalogues.of(name).read));
-            // A new catalogue may link further listings, and a check for drift covers all quantities.
-            let newest = Some((catalogue_read, self.reconciled()));
+            let requested_at = self.reading_requested_at();
+            // A new catalogue may link further listings. A check for drift and a requested audit cover all quantities.
+            let newest = Some((catalogue_read, self.reconciled(), requested_at));
             if !(is_used && self.is_mine()) || self.stage() == Stage::Catalogue {
                 self.metrics.notes.set(name, ChannelWork::Mirrors, None);
             } else if std::mem::replace(&mut occasion, newest) != newest || due <= Instant::now() {
                 let began = Instant::now();
                 let failure = self.read_mirrors(stock, &mut stocked).await.err();
+                self.report_reading(requested_at, failure.as_ref().map(ToString::to_string)).await;
                 failures = if failure.is_some() { failures + 1 } else { 0 };
                 let default_interval = (began.elapsed() * 2).clamp(EVERY, EVERY_MAX);
                 let retry = |reason: &PollPause| {

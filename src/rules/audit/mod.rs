@@ -5,22 +5,27 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `listings` | the target of a listing, and whether the ledger controls it |
+//! | `masters` | the readings that a request waits for, and a level's difference from its ERP |
 //! | `orders` | the comparison of a listed order with the stored one |
 
 mod listings;
+mod masters;
 mod orders;
 mod owned;
 
 use alloc::sync::Arc;
 
-use crate::Reply;
 use crate::limits::{AUDIT_BATCH_MAX, FINDINGS_MAX};
 use crate::listing::ListingId;
 use crate::machine::{Engine, Work};
+use crate::{Millis, Reply};
 pub use listings::TargetRange;
-pub use stored::audit::finding::{Defect, Finding, FindingSubject, Obstacle, Uncontrolled};
+pub use stored::audit::finding::{
+    Defect, Deviation, Finding, FindingSubject, Obstacle, Uncontrolled,
+};
 pub use stored::audit::{
     Audit, AuditEvent, AuditGap, AuditProgress, AuditReport, AuditStep, Audits, Findings,
+    MasterReading,
 };
 
 /// Drops the least urgent findings beyond the limit. Returns the gap if open ones were among them.
@@ -41,6 +46,13 @@ pub fn bound_findings(findings: &mut Findings) -> Option<AuditGap> {
 }
 
 impl Engine {
+    fn request_readings(&mut self, now: Millis) {
+        if self.before_0_5() {
+            return;
+        }
+        self.data.audits_mut().requested_at = now;
+    }
+
     /// Records a step of the audit of a channel, or of the ledger if `channel` is `None`.
     pub fn audit_event(
         &mut self,
@@ -48,6 +60,9 @@ impl Engine {
         channel: Option<&str>,
         event: AuditEvent,
     ) -> Reply {
+        if channel.is_none() && event == AuditEvent::Requested {
+            self.request_readings(work.stamp.now);
+        }
         let (data, now) = (&mut self.data, work.stamp.now);
         let audit = match channel {
             None => &mut data.audits_mut().ledger,
@@ -61,6 +76,7 @@ impl Engine {
             AuditEvent::Progress(progress) => {
                 (audit.progress, audit.touched) = (Some(progress), now);
             }
+            AuditEvent::MasterRead(reading) => audit.reading = reading,
             AuditEvent::Findings(changes) => {
                 let findings = Arc::make_mut(&mut audit.findings);
                 for (subject, finding) in changes {

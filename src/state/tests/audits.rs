@@ -1,7 +1,7 @@
 //! Promise: an audit checks the stored shares and holds, from which it computes targets.
 
 use state::allocation::Mode;
-use state::audit::{Defect, Finding};
+use state::audit::{Defect, Deviation, Finding};
 use state::command::{Command, Fact};
 use state::ledger::MovementKind;
 use state::limits::HOUR_MS;
@@ -9,6 +9,7 @@ use state::sync::held::{UnpaidLine, UnpaidOrder};
 use state::{Millis, State};
 
 use crate::common::{self, Node, START, delivery, image, policy, segment};
+use crate::free_stock::Warehouse;
 
 /// Two channels that sell 10 units.
 fn seller() -> Node {
@@ -45,6 +46,31 @@ fn shares_that_miss_units_are_found_and_a_rebalance_repairs_them() {
     wrong.state = State::new(data);
     wrong.apply(Command::Rebalance(Some(vec!["MUG".into()])));
     assert_eq!(wrong.state.data().audit_shares("MUG"), None);
+}
+
+fn deviation(erp: &Warehouse) -> Option<(Deviation, i64)> {
+    let data = erp.0.state.data();
+    data.audit_erp_level("MUG", "main", &data.level("MUG", "main").unwrap())
+}
+
+// Each day has pending shipments and reservations, so they must not fail an audit.
+#[test]
+fn a_write_differs_from_the_master_until_it_is_replaced() {
+    let row = "MUG*20 free=15 held:M1=MO1*5";
+    let mut erp = Warehouse::new();
+    erp.tell("shop", "order 1 NOW L1=MUG*3+shipped:3").poll(row);
+    assert_eq!(deviation(&erp), None);
+    assert_eq!(deviation(erp.play("receipt MUG 10")), Some((Deviation::Written, 17)));
+    assert_eq!(deviation(erp.poll(row)), None);
+}
+
+// The shops show the ledger's number while nobody has decided.
+#[test]
+fn an_open_drift_of_an_erp_is_a_difference() {
+    let mut erp = Warehouse::of_release_0_4();
+    assert_eq!(deviation(erp.poll("MUG*26 free=26")), None, "its receipt may be on its way");
+    erp.play("wait 1h").poll("MUG*26 free=26");
+    assert_eq!(deviation(&erp), Some((Deviation::Undecided, 26)));
 }
 
 /// An order that has sold nothing, and holds so many units.

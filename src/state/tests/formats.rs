@@ -66,6 +66,8 @@ fn later_variants_are_marked() {
     check::<state::stock::reservation::ReservationStatus>(4);
     check::<state::notices::attention::NodeErrorSubject>(6);
     check::<state::audit::Defect>(11);
+    check::<state::audit::FindingSubject>(7);
+    check::<state::audit::AuditEvent>(5);
 }
 
 // The timers of the backup would expire under the old rules, seconds before the leader's switch.

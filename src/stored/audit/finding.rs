@@ -27,6 +27,9 @@ pub enum FindingSubject {
     Shares(Id),
     /// The free units of a SKU at a location of an ERP.
     Free(Id, Id),
+    /// The units on hand of a SKU at a location that has a master: an ERP or a feed.
+    #[serde(rename = "since 5: Master")]
+    Master(Id, Id),
 }
 
 /// A difference that an audit saw twice.
@@ -36,11 +39,11 @@ pub struct Finding {
     pub defect: Defect,
     /// The SKU, if one is known.
     pub sku: Option<Id>,
-    /// The channel's id of the listing, or the number by which people know the order.
+    /// The channel's id of the listing, the number by which people know the order, or the name of the master.
     pub label: Id,
     /// The units that the channel has, or that the level has.
     pub found: i64,
-    /// The units by the ledger, or by the open orders.
+    /// The units by the ledger, by the open orders, or by the master.
     pub expected: i64,
     /// When it was first found.
     pub since: Millis,
@@ -85,6 +88,20 @@ pub enum Defect {
     /// A listing should have units on sale, and its status keeps customers from buying them.
     #[serde(rename = "since 5: Blocked")]
     Blocked,
+    /// A level has other units on hand than its master and the orders since leave.
+    #[serde(rename = "since 5: MasterDiffers")]
+    MasterDiffers(Deviation),
+}
+
+/// The cause of a level's difference from its master.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Deviation {
+    /// A person has rejected the master's number.
+    Rejected,
+    /// A person or a script has changed the level since the master's last report.
+    Written,
+    /// A drift waits for a decision.
+    Undecided,
 }
 
 /// The sync engine's reason for a wrong quantity. It chooses the advice, and never hides a finding.

@@ -27,6 +27,9 @@ pub struct Audits {
     pub ledger: Audit,
     /// By channel.
     pub channels: BTreeMap<String, Audit>,
+    /// The time of the last request. Each master of stock, such as an ERP or a feed, is read again after it.
+    #[serde(with = "formats::since_5")]
+    pub requested_at: Millis,
 }
 
 /// Findings by their subjects.
@@ -45,6 +48,18 @@ pub struct Audit {
     pub report: Option<AuditReport>,
     /// Its findings. Repaired ones stay until the next audit.
     pub findings: Arc<Findings>,
+    /// The last requested reading of the stock that the channel is the master of.
+    #[serde(with = "formats::since_5")]
+    pub reading: MasterReading,
+}
+
+/// The outcome of reading a master's stock for a requested audit.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MasterReading {
+    /// The time of the [request](Audits::requested_at).
+    pub requested_at: Millis,
+    /// The reason why it failed.
+    pub error: Option<String>,
 }
 
 /// The steps of an audit, in their order.
@@ -127,6 +142,9 @@ pub enum AuditEvent {
     Repair(Vec<(Id, Class)>),
     /// An audit has ended.
     Ended(AuditReport),
+    /// The channel's stock was read and committed, or could not be read.
+    #[serde(rename = "since 5: MasterRead")]
+    MasterRead(MasterReading),
 }
 
 impl Audits {

@@ -4,6 +4,7 @@ mod bad_input;
 mod findings;
 mod kinds;
 mod lists;
+mod masters;
 // A release contains no planted bugs.
 #[cfg(debug_assertions)]
 mod planted;

@@ -6,6 +6,7 @@
 //! | module | job |
 //! | --- | --- |
 //! | `run` | the steps of one audit |
+//! | `master` | reads the stock that the channel is the master of |
 //! | `orders` | compares the channel's orders |
 //! | `list` | compares the pages of a catalogue reading |
 //! | `quantities`, `suspect` | read single listings; decide whether a difference is lasting |
@@ -17,6 +18,7 @@ mod blocked;
 mod budget;
 mod follow_up;
 pub(super) mod list;
+mod master;
 mod orders;
 mod quantities;
 mod run;
@@ -26,6 +28,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use connectors::api::budget::{Priority, with_priority};
+use connectors::api::meter::outside_budget;
 use connectors::settings::without_secrets;
 use parking_lot::Mutex;
 use state::audit::{Audit, AuditEvent, AuditGap, AuditProgress, AuditStep};
@@ -40,6 +43,7 @@ use crate::replica::cluster_view::ClusterView;
 use budget::CallBudget;
 use follow_up::FollowUp;
 use list::ListRequests;
+pub use master::awaits_masters;
 
 /// The time for the first pushes of a channel, before its first audit. Also the least pause after an incomplete audit.
 const SETTLE: Duration = Duration::from_secs(60);
@@ -90,7 +94,13 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     pub(super) async fn audit(&self, lists: &ListRequests) {
         let (budget, progress) = (Arc::new(CallBudget::new()), Mutex::default());
         let auditor = Auditor { poller: self, name: &self.channel.name, lists, budget, progress };
-        auditor.work().await;
+        let readings = Box::pin(outside_budget(self.read_erp_on_request()));
+        futures::future::join(Box::pin(auditor.work()), readings).await;
+    }
+
+    /// An error of the channel, as it may be committed.
+    fn public_reason(&self, error: &str) -> String {
+        state::notices::attention::shortened(&without_secrets(&self.channel.without_secrets(error)))
     }
 }
 
@@ -215,11 +225,8 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         (self.poller.clock)().max(self.read_state(|state| state.data().now))
     }
 
-    /// An error of the channel, as it may be committed.
     fn reason(&self, error: &dyn std::fmt::Display) -> String {
-        state::notices::attention::shortened(&without_secrets(
-            &self.poller.channel.without_secrets(&error.to_string()),
-        ))
+        self.poller.public_reason(&error.to_string())
     }
 }
 

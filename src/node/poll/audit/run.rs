@@ -14,9 +14,10 @@ use state::{Id, Millis};
 use tokio::time::{Instant, sleep};
 
 use super::suspect::{Suspect, Suspects};
-use super::{Auditor, Occasion, count};
+use super::{Auditor, Occasion, awaits_masters, count};
 use crate::inbox::RecordStore;
 use crate::planted::{self, Bug};
+use crate::poll::CHECK_INTERVAL;
 use crate::replica::cluster_view::ClusterView;
 
 /// The further looks of a scheduled audit at repairs that are under way. They cover a full poll and a late push.
@@ -109,11 +110,23 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         });
         let is_requested = self.is_live() || pushes && run.occasion == Occasion::Request;
         if is_requested && self.poller.reader.is_some() {
+            self.await_masters().await;
             Box::pin(self.compare_listings(run)).await;
             Box::pin(self.repair(run)).await;
             run.report.compared = Some(count(run.compared.len()));
         } else {
             run.findings.retain(|subject, _| matches!(subject, FindingSubject::Order(_)));
+        }
+    }
+
+    /// Waits until the targets follow from the requested readings of the masters.
+    async fn await_masters(&self) {
+        loop {
+            let now = self.now();
+            if !self.read_state(|state| awaits_masters(state, now)) {
+                return;
+            }
+            sleep(CHECK_INTERVAL).await;
         }
     }
 
