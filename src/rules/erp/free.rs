@@ -219,6 +219,11 @@ impl Engine {
         if own.is_some_and(|own| own.channel == erp) {
             self.put_erp_level(work, erp, (sku, location), None);
         }
+        if self.data.master_of(sku, location).is_some_and(|master| master == erp)
+            && let Some(compared) = self.stock_mut(sku).levels.entry(location).compared.as_mut()
+        {
+            compared.followed = None;
+        }
     }
 
     /// Frees the levels of a SKU that follow a removed ERP.

@@ -99,6 +99,14 @@ fn a_purchase_order_stays_incoming_until_its_receipt() {
 }
 
 #[test]
+fn a_level_has_no_master_once_its_product_is_gone() {
+    let mut erp = Warehouse::new();
+    assert!(erp.0.state.data().master_of("MUG", "main").is_some());
+    erp.tell("erp", "unreported MUG").has(20, 20);
+    assert_eq!(erp.0.state.data().master_of("MUG", "main"), None);
+}
+
+#[test]
 fn a_pending_delivery_stays_deducted_through_a_count() {
     let mut erp = Warehouse::new();
     erp.tell("erp", "delivers").tell("shop", "order 1 NOW L1=MUG*3+shipped:3").play("wait 10m");

@@ -180,14 +180,13 @@ impl StockCache {
     }
 
     /// The SKUs and locations of the levels that follow the ERP, and for which it has no product or no location any more.
-    /// If it shows no product at all, these include each level that should have units.
     pub(super) fn unreported(&self, data: &Data, channel: &str) -> Vec<(String, String)> {
         let (groups, mut found) = (self.groups(data, channel), Vec::new());
         for (sku, stock) in data.stock.iter() {
             let products = groups.get(sku.as_str()).map(Vec::as_slice).unwrap_or_default();
             let levels = stock.levels.iter().filter(|(location, level)| {
                 let is_own = level.erp.as_ref().is_some_and(|erp| erp.channel == channel)
-                    || (self.is_empty() && expects_units(data, channel, sku, location));
+                    || level.compared_with(channel).is_some_and(|own| own.followed.is_some());
                 let mut rows = self.of(products).flat_map(|one| &one.stock.rows);
                 is_own && !rows.any(|row| row.location == location.as_str())
             });
