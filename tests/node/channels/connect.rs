@@ -244,3 +244,20 @@ async fn units_that_a_shop_owes_are_not_counted() {
     connect(&cluster.nodes[0], "woo", &store, "--opening shop --live").await.unwrap();
     assert_eq!(cluster.nodes[0].get("/v1/stock/MUG").await["on_hand"], 2);
 }
+
+// The report of shadow mode outlasted it, so `--live` ended with the advice to go live.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_live_odoo_reports_unreadable_tills_and_no_shadow_mode() {
+    let cluster = Cluster::start(1, |_| {}).await;
+    let node = &cluster.nodes[0];
+    let mut options = shop(ShopKind::Odoo, &["MUG"]);
+    options.endpoint = None;
+    options.missing_scopes = ["point_of_sale.group_pos_user".to_string()].into();
+    let odoo = SimulatedShop::start(options).await.unwrap();
+    connect(node, "erp", &odoo, "--set odoo.deliveries=true --opening shop --yes").await.unwrap();
+    let status = async || node.get("/v1/channels/erp/connection").await.to_string();
+    until_true("the tills are named", async || status().await.contains("tills_unreadable")).await;
+    say(node, "channel live erp --yes").await.unwrap();
+    let live = status().await;
+    assert!(!live.contains("deliveries_in_shadow"), "{live}");
+}
