@@ -19,6 +19,7 @@
 //! | [`erp`] | the stock, orders and delivery orders of an ERP |
 //! | [`audit`] | checks of channels against the ledger, and their findings |
 //! | [`people`] | people, their roles, invitations and sessions |
+//! | [`messages`] | publishes the levels and orders that a command changed |
 //! | [`notices`] | events and errors that a person should see |
 //!
 //! Each area re-exports its stored types. [`command`], [`ledger`] and [`listing`] are modules of `stored`.
@@ -37,6 +38,7 @@ mod facts;
 pub mod links;
 pub mod locations;
 pub mod machine;
+pub mod messages;
 pub mod notices;
 pub mod order;
 pub mod people;

@@ -13,6 +13,7 @@ use crate::allocation::shares::PendingShares;
 use crate::command::Command;
 use crate::listing::ListingId;
 use crate::machine::{Engine, Work};
+use crate::messages::OrderCause;
 use crate::{Effects, Millis, Stamp, limits};
 
 impl Engine {
@@ -42,7 +43,9 @@ impl Engine {
 
     /// Ends a command, and returns the effects that the node must carry out.
     pub fn finish_work(&mut self, mut work: Work) -> Effects {
+        self.journal.cause = OrderCause::Ledger;
         self.update_dependents(&mut work);
+        self.publish_changes(&mut work);
         work.effects
     }
 

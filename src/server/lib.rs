@@ -505,12 +505,16 @@ async fn take_part(
     Ok(raft)
 }
 
-/// Creates the router, which decides what messages deliveries publish. It looks up orders in this node's replica.
+/// Creates the router, which decides what messages deliveries publish. It looks up orders and links in this node's replica.
 fn router(config: &Config, replica: &Shared) -> Router {
-    let replica = Arc::clone(replica);
-    Router::new(config, move |order_id, line| {
-        let replica = node::replica::read(&replica);
+    let (orders, links) = (Arc::clone(replica), Arc::clone(replica));
+    let router = Router::new(config, move |order_id, line| {
+        let replica = node::replica::read(&orders);
         replica.state().data().recognised_order(order_id, line)
+    });
+    router.with_links(move |channel, listing, sku| {
+        let replica = node::replica::read(&links);
+        replica.state().data().names.resolve(channel, listing, sku)
     })
 }
 

@@ -93,6 +93,7 @@ pub(crate) fn dispatch(engine: &mut Engine, work: &mut Work, mut command: Comman
 }
 
 fn dispatch_request(engine: &mut Engine, work: &mut Work, request: ApiRequest) -> RequestOutcome {
+    engine.attribute_to_request(work);
     if let ApiRequest::Confirm(Confirm { id, .. })
     | ApiRequest::Release(id)
     | ApiRequest::Extend(id, _) = &request

@@ -12,6 +12,7 @@
 //! | [`channel`], [`erp`], [`links`] | channels, their catalogues, and the SKUs behind their ids |
 //! | [`listing`], [`allocation`], [`sync`] | the quantity that a listing shows, its sales velocity, drifts and checkouts |
 //! | [`changes`] | imports, receipts and feeds, with the rows that undo them |
+//! | [`messages`] | messages about changed levels and orders |
 //! | [`audit`], [`notices`] | findings, events and errors that a person should see |
 //! | [`people`], [`machine`] | people and sessions; the cluster's identity, keys and version |
 #![no_std]
@@ -32,6 +33,7 @@ pub mod links;
 pub mod listing;
 pub mod locations;
 pub mod machine;
+pub mod messages;
 pub mod notices;
 pub mod order;
 pub mod people;

@@ -9,6 +9,7 @@ use utoipa::openapi::{Content, Ref, RefOr, Schema};
 use crate::http::access::token_scope;
 use config::Scope;
 use model::Named as _;
+use node::queue::changes::{OrderChanged, StockChanged};
 
 const JSON: &str = "application/json";
 const PROBLEM: &str = "application/problem+json";
@@ -24,6 +25,7 @@ const PROBLEM_SCHEMA: &str = "#/components/schemas/Problem";
         license(name = "Apache-2.0", identifier = "Apache-2.0"),
     ),
     security(("token" = [])),
+    components(schemas(StockChanged, OrderChanged)),
 )]
 struct ApiDescription;
 

@@ -161,9 +161,10 @@ fn body(
 ) -> Result<(Option<String>, bool, Option<String>), Problem> {
     let stored = bodies.get(index, n).map_err(|error| Problem::internal(error.to_string()))?;
     Ok(match stored {
-        None | Some(StoredContent::Message { .. } | StoredContent::Notice(_)) => {
-            (None, false, None)
-        }
+        None
+        | Some(
+            StoredContent::Message { .. } | StoredContent::Notice(_) | StoredContent::Ledger(_),
+        ) => (None, false, None),
         Some(StoredContent::Facts(facts)) => (None, false, Some(format!("{facts:?}"))),
         Some(StoredContent::Body(bytes)) => match String::from_utf8(bytes) {
             Ok(text) => (Some(text), false, None),
@@ -242,7 +243,12 @@ async fn parsed_letters(
                 Some(StoredContent::Body(body)) => config
                     .channel(&letter.channel)
                     .and_then(|channel| reparse(channel, &letter.topic, &body)),
-                None | Some(StoredContent::Message { .. } | StoredContent::Notice(_)) => None,
+                None
+                | Some(
+                    StoredContent::Message { .. }
+                    | StoredContent::Notice(_)
+                    | StoredContent::Ledger(_),
+                ) => None,
             };
             letters.extend(facts.map(|facts| (letter_id, Some(facts))));
         }

@@ -16,7 +16,8 @@ use state::collections::buckets::rank_of;
 use state::command::reply::RequestOutcome;
 use state::command::{ApiRequest, CloseOrder};
 use state::erp::{OneSided, OneSidedUnits};
-use state::order::{CloseAs, Order, OrderId, OrderLine, OrderSet};
+use state::messages::OrderStage;
+use state::order::{CloseAs, Order, OrderId, OrderSet};
 use state::{Data, Millis, Packed};
 
 use super::{AdminApi, Problem};
@@ -66,30 +67,14 @@ fn or_unpaid(status: OrderStatus, data: &Data, order_id: &OrderId) -> OrderStatu
 
 /// The status that follows from the order alone.
 fn own_status(order: &Order) -> OrderStatus {
-    let any = |is: &dyn Fn(&OrderLine) -> bool| order.lines.values().any(is);
-    let complete_version = order.complete_version;
-    let is_elsewhere = |line: &OrderLine| {
-        let (own, due) = (line.decided(complete_version), line.due(complete_version));
-        own.sold - own.cancelled > due.sold - due.cancelled
-    };
-    if order.open() > 0 {
-        OrderStatus::Open
-    } else if order.is_history {
-        OrderStatus::History
-    } else if any(&|line| line.part.as_ref().is_some_and(|part| !part.closings.is_empty())) {
-        OrderStatus::Closed
-    } else if any(&is_elsewhere) {
-        OrderStatus::SameSale
-    } else if any(&|line| line.written_off(complete_version) > 0) {
-        OrderStatus::WrittenOff
-    } else if any(&|line| {
-        line.due(complete_version).fulfilled > 0
-            || line.before.fulfilled > 0
-            || !line.early.is_empty()
-    }) {
-        OrderStatus::Shipped
-    } else {
-        OrderStatus::Cancelled
+    match OrderStage::of(order) {
+        OrderStage::Open => OrderStatus::Open,
+        OrderStage::History => OrderStatus::History,
+        OrderStage::Closed => OrderStatus::Closed,
+        OrderStage::SameSale => OrderStatus::SameSale,
+        OrderStage::WrittenOff => OrderStatus::WrittenOff,
+        OrderStage::Shipped => OrderStatus::Shipped,
+        OrderStage::Cancelled => OrderStatus::Cancelled,
     }
 }
 

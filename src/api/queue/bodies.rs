@@ -46,6 +46,11 @@ fn parsed(content: StoredContent, message: &Message) -> (Option<String>, Value) 
             let body = body_of(StoredContent::Notice(notice), (message.index, message.n));
             (Some(sku), shown(&body.unwrap_or_default()))
         }
+        StoredContent::Ledger(ledger) => {
+            let key = ledger.change.key().to_owned();
+            let body = body_of(StoredContent::Ledger(ledger), (message.index, message.n));
+            (Some(key), shown(&body.unwrap_or_default()))
+        }
         StoredContent::Body(body) => (None, shown(&body)),
         StoredContent::Facts(facts) => (None, Value::String(format!("{facts:?}"))),
     }

@@ -139,7 +139,7 @@ impl OperatorNotice {
     }
 }
 
-/// The body of a message by its log index and number: as it was published or, for a notice, as JSON. `None` if the
+/// The body of a message by its log index and number: as it was published or, for those of the ledger, as JSON. `None` if the
 /// record is no message.
 #[must_use]
 pub fn body_of(content: StoredContent, (index, n): (u64, u32)) -> Option<Vec<u8>> {
@@ -148,6 +148,7 @@ pub fn body_of(content: StoredContent, (index, n): (u64, u32)) -> Option<Vec<u8>
         StoredContent::Notice(notice) => {
             serde_json::to_vec(&OperatorNotice::new(format!("{index}.{n}"), &notice)).ok()
         }
+        StoredContent::Ledger(message) => super::changes::render(*message, index).ok(),
         StoredContent::Body(_) | StoredContent::Facts(_) => None,
     }
 }

@@ -53,6 +53,7 @@ use crate::links::names::{ItemId, Waiter};
 use crate::listing::{ListingId, ListingKey};
 use crate::machine::data::{DeadLetter, Reload};
 use crate::machine::{Engine, Work};
+use crate::messages::OrderCause;
 use crate::queue::request::QueueResponse;
 use crate::{Millis, Reply, Stamp, limits};
 
@@ -162,6 +163,7 @@ impl Engine {
         facts: Vec<Fact<impl Text>>,
         raw: &[u8],
     ) {
+        self.journal.cause = OrderCause::Event((&*delivery.id).into());
         for fact in facts {
             let letter = next_letter(work);
             let held = self.fact(work, (delivery, letter), &fact);
@@ -172,6 +174,7 @@ impl Engine {
             };
             self.bury(work, delivery, reason, content);
         }
+        self.journal.cause = OrderCause::Ledger;
     }
 
     /// Keeps the fact of an unknown channel for a person, unless it is a note of a poll that ended after the channel's removal.

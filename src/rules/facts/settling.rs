@@ -334,15 +334,15 @@ impl Engine {
 
     pub(crate) fn put_order(&mut self, order_id: OrderId, order: &Order) {
         let (packed, orders_max) = (Packed::new(order), self.evicts_at(limits::ORDERS_MAX));
-        let orders = self.data.orders_mut();
-        if let Some(existing) = orders.get_mut(&order_id) {
-            self.order_index.change(&order_id, Some(&existing.get()), Some(order));
-            *existing = packed;
+        if let Some(existing) = self.data.orders_mut().get_mut(&order_id) {
+            let before = core::mem::replace(existing, packed).get();
+            self.track_order(&order_id, Some(&before), Some(order));
             return;
         }
-        self.order_index.change(&order_id, None, Some(order));
+        self.track_order(&order_id, None, Some(order));
         let expires = order.touched + limits::ORDER_KEEP_MS;
-        if let Some((order_id, gone)) = orders.insert(order_id, packed, expires, orders_max) {
+        let evicted = self.data.orders_mut().insert(order_id, packed, expires, orders_max);
+        if let Some((order_id, gone)) = evicted {
             self.forget_order(&order_id, &gone.get());
         }
     }
@@ -350,7 +350,7 @@ impl Engine {
     /// Takes an order that is no longer stored out of the lists that name it.
     pub(crate) fn forget_order(&mut self, order_id: &OrderId, order: &Order) {
         self.data.forget_waiting_order(order_id, order);
-        self.order_index.change(order_id, Some(order), None);
+        self.track_order(order_id, Some(order), None);
     }
 
     /// Forgets finished orders that have not changed for long.

@@ -30,6 +30,7 @@ use crate::machine::restore::Restored;
 use crate::machine::summaries::Summaries;
 use crate::machine::trust::ClusterTrust;
 use crate::machine::versions::Versions;
+use crate::messages::Sequences;
 use crate::notices::Notice;
 use crate::notices::attention::Attention;
 use crate::order::{Order, OrderId};
@@ -164,6 +165,9 @@ pub struct Data {
     /// The kinds and the managers of locations.
     #[serde(with = "formats::since_4")]
     pub location_kinds: LocationKinds,
+    /// The numbers of the last messages about levels and orders.
+    #[serde(with = "formats::since_5")]
+    pub sequences: Sequences,
 }
 
 impl Data {
@@ -323,6 +327,9 @@ impl Data {
         }
         if self.identity != ClusterIdentity::default() {
             visitor.part("identity", &self.identity);
+        }
+        if self.sequences != Sequences::default() {
+            visitor.part("sequences", &self.sequences);
         }
         if self.audits != Audits::default() {
             visitor.part("audits", &self.audits);

@@ -37,6 +37,7 @@ use crate::links::catalogue::CatalogueIndex;
 use crate::listing::{ListingId, PendingChange};
 use crate::machine::data::Data;
 use crate::machine::ownership::GuardedData;
+use crate::messages::journal::{ChangeJournal, HoldEnds};
 use crate::notices::{NoticeEvent, SkuBefore};
 use crate::order::{OrderId, OrderIndex};
 use crate::queue::lists::QueueLists;
@@ -64,7 +65,7 @@ pub struct Engine {
     /// Reservations from quotas, by the holder that releases them.
     pub(crate) escrowed: BTreeSet<(Holder, String)>,
     /// Unpaid orders that hold units, by the time at which that ends.
-    pub(crate) held_ends: BTreeSet<(Millis, OrderId)>,
+    pub(crate) held_ends: HoldEnds,
     /// Lists of messages that are ready or wait.
     pub(crate) lists: QueueLists,
     /// How much may be oversold at the moment.
@@ -75,6 +76,7 @@ pub struct Engine {
     pub(crate) catalogue: CatalogueIndex,
     /// Empty between two commands.
     pub(crate) replaced_edits: Vec<ReplacedEdit>,
+    pub(crate) journal: ChangeJournal,
     /// Set by [`Engine::shrink_tables`].
     pub(crate) entries_max: Option<usize>,
 }
@@ -149,12 +151,13 @@ impl Engine {
             short: BTreeSet::new(),
             holds: BTreeSet::new(),
             escrowed: BTreeSet::new(),
-            held_ends: BTreeSet::new(),
+            held_ends: HoldEnds::default(),
             lists,
             overlaps: Overlaps::default(),
             order_index: OrderIndex::default(),
             catalogue,
             replaced_edits: Vec::new(),
+            journal: ChangeJournal::default(),
             entries_max: None,
         };
         for (id, reservation) in state.data.reservations.entries().iter() {
@@ -169,7 +172,8 @@ impl Engine {
             }
         }
         let held = state.data.held.iter();
-        state.held_ends = held.map(|(order, hold)| (hold.until, order.clone())).collect();
+        state.held_ends =
+            HoldEnds::new(held.map(|(order, hold)| (hold.until, order.clone())).collect());
         state.derive_from_stock();
         state.order_index = order_index();
         state

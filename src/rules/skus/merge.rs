@@ -159,6 +159,7 @@ impl Engine {
         let newest = self.data.remove_sku(from).map_or(0, |stock| stock.newest);
         self.overlaps.change(source.overlap, 0);
         self.short.remove(from);
+        self.journal.merged.extend([from.clone(), into.clone()]);
         let earlier = self.data.names.renames.last();
         let previous = PreviousSku { name: from.clone(), newest, sides: plan.sides.clone() };
         self.data.rename_sku(work.stamp.index, previous, into);

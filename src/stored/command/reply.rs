@@ -4,6 +4,7 @@
 //! a delivery that could not be applied. A channel's *owner* is the node that *pushes* (sends)
 //! quantities to it. The owner first commits an *intent*, whose reply says what to send.
 
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -15,6 +16,7 @@ use types::fact::Fact;
 use types::movement::Class;
 
 use crate::ledger::Movement;
+use crate::messages::LedgerMessage;
 use crate::notices::Notice;
 use crate::stock::reservation::{Reservation, ReservationStatus};
 use crate::sync::checkout::CheckoutVerdict;
@@ -219,6 +221,9 @@ pub enum StoredContent {
     },
     /// A notice, as a message.
     Notice(Notice),
+    /// A message about a changed SKU or order.
+    #[serde(rename = "since 5: Ledger")]
+    Ledger(Box<LedgerMessage>),
 }
 
 impl StoredContent {
@@ -229,6 +234,7 @@ impl StoredContent {
             Self::Body(body) => body.len(),
             Self::Message { key, body } => key.as_ref().map_or(0, String::len) + body.len(),
             Self::Facts(_) | Self::Notice(_) => 256,
+            Self::Ledger(message) => message.change.bytes(),
         }
     }
 

@@ -9,6 +9,7 @@ use cluster::clock::{Skew, VoterClock, evaluate};
 use cluster::{
     COMMAND_BYTES_MAX, Member, MemberStatus, NodeStatus, ProposalReply, ProposeError, Role, codec,
 };
+use state::command::reply::StoredContent;
 use state::ledger::Movement;
 use state::machine::invariant::Sums;
 use state::{Command, Effects, Stamp, State};
@@ -291,7 +292,7 @@ impl World {
             self.log.truth.moved(movement, now);
             self.misdated(movement);
         }
-        if !effects.bodies.is_empty() {
+        if effects.bodies.iter().any(|body| !matches!(body.kept, StoredContent::Ledger(_))) {
             self.tally.reach("dead letter");
         }
         for _ in 0..effects.duplicates {

@@ -11,13 +11,13 @@ use state::channel::Channel;
 use state::limits::DAY_MS;
 use state::queue::request::{QueueRequest, QueueRequestKind};
 use state::queue::settings::TopicSettings;
-use state::{Command, Reply, State, notices};
+use state::{Command, Reply, State, messages, notices};
 use tokio_util::sync::CancellationToken;
 
 use crate::poll::survey::is_surveyed;
+use crate::queue::route;
 use crate::replica::cluster_view::ClusterView;
-use config::Config;
-use config::cron;
+use config::{Builtin, Config, cron};
 pub use missing::{missing_channel_hint, missing_channels};
 
 /// Shortest pause between two tasks, and how often an empty cluster is checked.
@@ -147,7 +147,7 @@ fn reconciled_next(state: &State, every: u64, now: u64) -> Option<String> {
     next.map(|(name, _)| name.clone())
 }
 
-/// Topics of the config file that were not requested yet. The cluster creates each only once, so a topic that was
+/// Built-in topics and those of the config file that were not requested yet. The cluster creates each only once, so a topic that was
 /// deleted through the API stays deleted.
 struct ConfiguredTopics {
     configured: Vec<(String, TopicSettings)>,
@@ -157,9 +157,16 @@ impl ConfiguredTopics {
     fn of(config: &Config) -> Self {
         let mut configured: Vec<_> =
             config.topics.iter().map(|topic| (topic.name.clone(), topic.settings())).collect();
-        if !configured.iter().any(|(name, _)| name == notices::TOPIC) {
-            let settings = TopicSettings { drop_oldest: true, ..TopicSettings::default() };
-            configured.push((notices::TOPIC.into(), settings));
+        let mut builtin = vec![notices::TOPIC];
+        if config.queue.routes == Builtin::Default {
+            builtin.extend([messages::STOCK_TOPIC, messages::ORDERS_TOPIC]);
+            builtin.extend(route::builtin_topics());
+        }
+        for topic in builtin {
+            if !configured.iter().any(|(name, _)| name == topic) {
+                let settings = TopicSettings { drop_oldest: true, ..TopicSettings::default() };
+                configured.push((topic.into(), settings));
+            }
         }
         Self { configured }
     }

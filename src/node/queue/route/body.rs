@@ -6,7 +6,7 @@ use state::command::{Delivery, Fact};
 use state::limits::MESSAGE_BYTES_MAX;
 use state::order::{LineImage, Removal, RemovalLine};
 
-use super::{DraftMessage, MessageContent};
+use super::{DraftMessage, MessageContent, SkuLookup};
 use base::clock::rfc3339;
 
 /// Room for the body of an order of one line.
@@ -40,6 +40,8 @@ enum Line<'a> {
     Ordered {
         fulfilled: i64,
         id: &'a str,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        linked_sku: Option<String>,
         listing: Option<&'a str>,
         quantity: i64,
         returned: i64,
@@ -48,6 +50,8 @@ enum Line<'a> {
     Removed {
         id: &'a str,
         line: &'a str,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        linked_sku: Option<String>,
         listing: Option<&'a str>,
         quantity: i64,
         restock: &'static str,
@@ -57,6 +61,8 @@ enum Line<'a> {
 
 #[derive(Serialize)]
 struct Listed<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    linked_sku: Option<String>,
     listing: &'a str,
     sku: &'a str,
 }
@@ -66,6 +72,8 @@ struct Listed<'a> {
 enum StockEvent<'a> {
     Shown {
         at: String,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        linked_sku: Option<String>,
         listing: &'a str,
         location: Option<&'a str>,
         shown: i64,
@@ -74,6 +82,8 @@ enum StockEvent<'a> {
     Moved {
         at: String,
         kind: &'static str,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        linked_sku: Option<String>,
         listing: Option<&'a str>,
         location: Option<&'a str>,
         movement: &'a str,
@@ -84,12 +94,25 @@ enum StockEvent<'a> {
     },
 }
 
+/// The links of one channel.
+struct Links<'a> {
+    channel: &'a str,
+    lookup: &'a SkuLookup,
+}
+
+impl Links<'_> {
+    fn sku(&self, listing: Option<&str>, own_sku: Option<&str>) -> Option<String> {
+        (self.lookup)(self.channel, listing, own_sku)
+    }
+}
+
 /// Writes a message. If it does not fit, the payload is left out first, then the lines, and `truncated` says so.
 pub(super) fn write(
     draft: &DraftMessage<'_>,
     delivery: &Delivery,
     payload: Option<&[u8]>,
     room: usize,
+    lookup: &SkuLookup,
 ) -> Vec<u8> {
     let bound = MESSAGE_BYTES_MAX.min(room);
     let mut body = Body {
@@ -105,7 +128,7 @@ pub(super) fn write(
         truncated: false,
         r#type: draft.event.name(),
     };
-    body.fill(&draft.about);
+    body.fill(&draft.about, &Links { channel: &delivery.channel, lookup });
     let mut bytes = body.to_bytes();
     if bytes.len() > bound && body.payload.take().is_some() {
         body.truncated = true;
@@ -118,19 +141,20 @@ pub(super) fn write(
 }
 
 impl<'a> Body<'a> {
-    fn fill(&mut self, about: &'a MessageContent<'a>) {
+    fn fill(&mut self, about: &'a MessageContent<'a>, channel_links: &Links<'_>) {
         match about {
             MessageContent::Order(order, lines) => {
                 self.order = Some(order);
-                self.lines = Some(lines.iter().map(|line| ordered(line)).collect());
+                self.lines = Some(lines.iter().map(|line| ordered(line, channel_links)).collect());
             }
             MessageContent::Refund(order, lines) => {
                 self.order = Some(order);
-                self.lines = Some(lines.iter().map(|line| removed(line)).collect());
+                self.lines = Some(lines.iter().map(|line| removed(line, channel_links)).collect());
             }
             MessageContent::Shown(Fact::Shown { listing, sku, location, quantity, version }) => {
                 self.stock = Some(StockEvent::Shown {
                     at: rfc3339(*version),
+                    linked_sku: channel_links.sku(Some(listing.as_str()), sku.as_deref()),
                     listing,
                     location: location.as_deref(),
                     shown: *quantity,
@@ -141,6 +165,7 @@ impl<'a> Body<'a> {
                 self.stock = Some(StockEvent::Moved {
                     at: rfc3339(moved.version),
                     kind: moved.kind.name(),
+                    linked_sku: channel_links.sku(moved.listing.as_deref(), moved.sku.as_deref()),
                     listing: moved.listing.as_deref(),
                     location: moved.location.as_deref(),
                     movement: &moved.id,
@@ -151,7 +176,11 @@ impl<'a> Body<'a> {
                 });
             }
             MessageContent::Listed(listed) => {
-                let each = listed.iter().map(|(listing, sku)| Listed { listing, sku });
+                let each = listed.iter().map(|&(listing, sku)| Listed {
+                    linked_sku: channel_links.sku(Some(listing), Some(sku)),
+                    listing,
+                    sku,
+                });
                 self.listings = Some(each.collect());
             }
             MessageContent::Shown(_) | MessageContent::Nothing => {}
@@ -166,10 +195,11 @@ impl<'a> Body<'a> {
     }
 }
 
-fn ordered(line: &LineImage) -> Line<'_> {
+fn ordered<'a>(line: &'a LineImage, channel_links: &Links<'_>) -> Line<'a> {
     Line::Ordered {
         fulfilled: line.fulfilled,
         id: &line.id,
+        linked_sku: channel_links.sku(line.listing.as_deref(), line.sku.as_deref()),
         listing: line.listing.as_deref(),
         quantity: line.quantity,
         returned: line.returned,
@@ -177,7 +207,7 @@ fn ordered(line: &LineImage) -> Line<'_> {
     }
 }
 
-fn removed(line: &RemovalLine) -> Line<'_> {
+fn removed<'a>(line: &'a RemovalLine, channel_links: &Links<'_>) -> Line<'a> {
     let restock = match line.removal {
         Removal::Cancelled => "cancelled",
         Removal::Returned => "returned",
@@ -187,6 +217,7 @@ fn removed(line: &RemovalLine) -> Line<'_> {
     Line::Removed {
         id: &line.id,
         line: &line.line,
+        linked_sku: channel_links.sku(line.listing.as_deref(), line.sku.as_deref()),
         listing: line.listing.as_deref(),
         quantity: line.quantity,
         restock,

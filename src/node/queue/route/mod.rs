@@ -1,6 +1,6 @@
 //! Decides what messages a delivery publishes: their topics, keys and bodies. `docs/use/messages.md` is the manual.
 //!
-//! Pure but for one lookup in this node's replica: whether an order is known already, so that it is created once,
+//! Pure but for two lookups in this node's replica: a listing's SKU, and whether an order is known already, so that it is created once,
 //! however often its channel reports it. The replica may be behind. Then the dedup id makes one message of two.
 //!
 //! `body` writes the bodies.
@@ -28,6 +28,9 @@ const BODIES_BYTES_MAX: usize = 1 << 20;
 /// Looks up an order by its place and the id of one of its lines.
 type OrderLookup = dyn Fn(&OrderId, &str) -> Option<Order> + Send + Sync;
 
+/// Looks up the ledger's SKU by a channel, its id of a listing, and its own SKU.
+type SkuLookup = dyn Fn(&str, Option<&str>, Option<&str>) -> Option<String> + Send + Sync;
+
 /// Decides what deliveries publish. Cheap to clone.
 #[derive(Clone)]
 pub struct Router {
@@ -36,6 +39,7 @@ pub struct Router {
     /// True if dead letters keep personal data.
     pub(crate) keeps_raw: bool,
     order_lookup: Arc<OrderLookup>,
+    sku_lookup: Arc<SkuLookup>,
 }
 
 impl fmt::Debug for Router {
@@ -52,6 +56,7 @@ impl Default for Router {
             builtin: false,
             keeps_raw: false,
             order_lookup: Arc::new(|_, _| None),
+            sku_lookup: Arc::new(|_, _, _| None),
         }
     }
 }
@@ -84,6 +89,12 @@ impl RoutedEvent {
             Self::Other => "delivery",
         }
     }
+}
+
+/// The topics of the events that need no route.
+pub(crate) fn builtin_topics() -> [&'static str; 6] {
+    use RoutedEvent::{Cancelled, Created, Price, Product, Refunded, Stock};
+    [Created, Cancelled, Refunded, Stock, Product, Price].map(RoutedEvent::name)
 }
 
 /// A message before its body is written.
@@ -121,7 +132,17 @@ impl Router {
             builtin,
             keeps_raw: config.ingest.keep_raw,
             order_lookup: Arc::new(order_lookup),
+            ..Self::default()
         }
+    }
+
+    /// Lets messages name the ledger's SKUs. `lookup` gets a channel, its id of a listing, and its own SKU.
+    #[must_use]
+    pub fn with_links(
+        self,
+        lookup: impl Fn(&str, Option<&str>, Option<&str>) -> Option<String> + Send + Sync + 'static,
+    ) -> Self {
+        Self { sku_lookup: Arc::new(lookup), ..self }
     }
 
     /// The messages that a delivery publishes, by topic. `raw` is the body as it was received.
@@ -154,7 +175,8 @@ impl Router {
             let version = is_followed.then(|| version(delivery).to_string());
             let key_parts = [topic, &delivery.channel, draft.event.name(), &draft.id];
             let id = key_parts.into_iter().chain(version.as_deref()).collect::<Vec<_>>().join("\0");
-            let body = body::write(&draft, delivery, payload.then_some(raw), room);
+            let body =
+                body::write(&draft, delivery, payload.then_some(raw), room, &*self.sku_lookup);
             room = room.saturating_sub(body.len());
             let key = draft.key.filter(|key| (1..=NAME_LEN_MAX).contains(&key.len()));
             let dedup = Some(key_of(&id));

@@ -1,0 +1,8 @@
+//! The table that `messages` owns.
+
+use crate::machine::ownership::owns;
+use crate::messages::Sequences;
+
+owns! {
+    sequences_mut => sequences: Sequences,
+}
