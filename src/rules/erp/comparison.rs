@@ -106,8 +106,12 @@ impl Engine {
                 .iter()
                 .any(|ListingId { key, .. }| key.channel() == channel);
         let erp = channel_state.erp;
+        // A future master keeps the decision as a rejection.
+        let can_overrule = self.before_0_5() || channel_state.definition.pushes;
         self.comparison(channel, &sku, location, |compared| compared.followed = None);
-        if self.comparison(channel, &sku, location, |compared| compared.is_overruled(&erp)) {
+        if can_overrule
+            && self.comparison(channel, &sku, location, |compared| compared.is_overruled(&erp))
+        {
             self.end_dispute(work, &sku, location);
         }
         let on_hand = row.units.floor().clamp(-LEVEL_MAX, LEVEL_MAX);
