@@ -9,6 +9,28 @@ use crate::errors::CodedError;
 use crate::orders::CountedOrders;
 use crate::{OpenEnum, named_enum};
 
+/// A position in the ledger.
+#[derive(Default, Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct LedgerQuery {
+    /// Starts after this log index, such as the `index` of a message or of an earlier page.
+    pub after: Option<u64>,
+    /// Items a page: 100 if not given, at most 1000.
+    pub limit: Option<usize>,
+    /// `next` of the previous page. It overrides `after`.
+    pub cursor: Option<String>,
+}
+
+/// One page of the ledger.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct LedgerPage {
+    pub items: Vec<MovementDetails>,
+    /// Send this as `cursor` to get the next page. Null on the last page.
+    pub next: Option<String>,
+    /// The log index through which the pages so far are complete.
+    pub index: u64,
+}
+
 /// One movement of the ledger.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct MovementDetails {

@@ -3,6 +3,7 @@
 mod checks;
 pub(crate) mod days;
 pub(crate) mod export;
+mod ledger;
 pub(crate) mod lifecycle;
 pub(crate) mod location_kinds;
 pub(crate) mod locations;
@@ -35,7 +36,7 @@ use node::replica::Frozen;
 use node::replica::history::History;
 
 pub(crate) const ROUTES: &[Route] = routes! {
-    Read: get, list, movements, days::get, reorder::list, export::reorder::export, shortfalls::list,
+    Read: get, list, movements, ledger::list, days::get, reorder::list, export::reorder::export, shortfalls::list,
         preorders::list, locations::get, location_kinds::list, export::export, export::channel::export, skus::get,
         lifecycle::kits, reservations::get, reservations::list, sales::get, value::get, export::value::export;
     Stock: movements::post;
