@@ -12,7 +12,7 @@ RUNNER = $(CARGO) build --workspace --locked --bin test-runner && CARGO="$(CARGO
 # The test program of `make test-one`.
 IN ?= state
 
-.PHONY: run package test test-all test-one test-long test-fresh test-planted planted-in-nodes planted-in-source test-plugin test-upgrade chaos soak check doc docs reference screenshots lint lint-plugin lint-scripts conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
+.PHONY: run package test test-all test-one test-long test-fresh test-planted planted-in-nodes planted-in-source test-plugin test-upgrade chaos soak check doc docs reference screenshots lint lint-plugin lint-scripts conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-messages bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
 
 run: ## runs a local cluster with simulated shops; Ctrl-C stops it and checks the result
 	$(CARGO) --config .cargo/run.toml run --locked -- demo
@@ -114,6 +114,9 @@ fix: ## formats, and applies what clippy can fix
 
 bench: ## webhook and topic throughput, compared with a bare server, and with redis-server, nats-server and etcd if installed
 	$(BENCH) --bench speed
+
+bench-messages: ## the rates of webhooks and of an import, with and without stock.changed and orders.changed
+	$(BENCH) --bench speed -- messages
 
 bench-paths: ## reservations, parsing, deep topics, and the time until a sale is on another channel
 	$(BENCH) --bench road

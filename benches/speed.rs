@@ -5,6 +5,8 @@
 //! 2. What does replication cost? It counts the webhooks a second that three nodes have applied, from the first one to the last replica.
 //! 3. What do the guarantees of a queue cost? It counts messages a second that are published, and that are leased and
 //!    acknowledged. It compares one node with Redis Streams, and three nodes with NATS and etcd, as far as these are installed.
+//! 4. What do `stock.changed` and `orders.changed` cost? It counts applied webhooks and imported rows a second, with and without
+//!    these topics. Only the argument `messages` runs this part.
 //!
 //! Run it with `make bench`. `webhooks` or `topics` as an argument runs one part. Each server is a process of its own. The load
 //! comes from this process and shares the machine with them.
@@ -35,7 +37,8 @@ use std::time::{Duration, Instant};
 
 use marketplace::ShopOptions;
 use marketplace::load::{self, LoadPlan, LoadReport};
-use testkit::{Cluster, Node};
+use testkit::follower::TOPICS;
+use testkit::{Cluster, Node, TOKEN, stockraft};
 
 use orders::{SECRET, store};
 use workers::{BODY_BYTES, Producer, Worker, publish, work};
@@ -46,6 +49,7 @@ type Fallible<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 const CONNECTIONS: usize = 64;
 const ROUNDS: u64 = 3;
 const WEBHOOKS: u32 = 45_000;
+const ROWS: u32 = 100_000;
 const WARM_UP_BYTES: usize = 34 << 20;
 /// Messages in one batch, and in a round.
 const BATCHES: [(usize, usize); 2] = [(1, 10_000), (100, 50_000)];
@@ -56,11 +60,13 @@ const THREE: &str = "stockraft, three nodes";
 const REDIS: &str = "redis-server: one copy, synced";
 const NATS: &str = "nats-server: three copies, not synced";
 const ETCD: &str = "etcd by JSON: three copies, synced";
+const PUBLISHING: &str = "with the topics of the ledger";
+const SILENT: &str = "without them";
 const ANSWERED: &str = "webhooks";
 
 /// The systems that are compared.
-const PAIRS: [(&str, &str); 5] =
-    [(ONE, BARE), (THREE, BARE), (ONE, REDIS), (THREE, NATS), (THREE, ETCD)];
+const PAIRS: [(&str, &str); 6] =
+    [(ONE, BARE), (THREE, BARE), (ONE, REDIS), (THREE, NATS), (THREE, ETCD), (PUBLISHING, SILENT)];
 
 /// The rates of a system at one kind of work, by round.
 struct Series {
@@ -81,6 +87,10 @@ fn main() -> Fallible<()> {
     let mut figures = Figures::default();
     for round in 1..=ROUNDS {
         eprintln!("round {round} of {ROUNDS}");
+        if has("messages") {
+            runtime.block_on(figures.messages(round))?;
+            continue;
+        }
         if !has("topics") {
             runtime.block_on(figures.webhooks(round))?;
         }
@@ -89,7 +99,7 @@ fn main() -> Fallible<()> {
         }
     }
     figures.print();
-    if !has("webhooks") {
+    if !has("webhooks") && !has("messages") {
         for peer in [REDIS, NATS, ETCD] {
             if figures.0.iter().all(|series| series.system != peer) {
                 println!("not installed: {peer}");
@@ -142,11 +152,8 @@ impl Figures {
         self.note(BARE, ANSWERED, f64::from(WEBHOOKS) / began.elapsed().as_secs_f64());
         drop(bare.stdin.take());
         bare.wait()?;
-        let channel = format!(
-            "[[channel]]\nname = \"bench\"\nkind = \"shopify\"\nsecrets = [\"{SECRET}\"]\n"
-        );
         for (count, system) in [(1, ONE), (3, THREE)] {
-            let cluster = warm_cluster(count, &channel).await?;
+            let cluster = warm_cluster(count, &channel()).await?;
             let urls: Vec<_> = cluster.nodes.iter().map(|node| node.webhook_url("bench")).collect();
             let began = send(&urls, round).await?;
             if count > 1 {
@@ -155,6 +162,23 @@ impl Figures {
                 }
             }
             self.note(system, ANSWERED, f64::from(WEBHOOKS) / began.elapsed().as_secs_f64());
+        }
+        Ok(())
+    }
+
+    async fn messages(&mut self, round: u64) -> Fallible<()> {
+        for system in [SILENT, PUBLISHING] {
+            let cluster = warm_cluster(1, &channel()).await?;
+            let node = &cluster.nodes[0];
+            if system == SILENT {
+                for topic in TOPICS {
+                    node.call("DELETE", &format!("/v1/topics/{topic}"), None).await?;
+                }
+            }
+            let began = send(&[node.webhook_url("bench")], round).await?;
+            applied(node).await?;
+            self.note(system, ANSWERED, f64::from(WEBHOOKS) / began.elapsed().as_secs_f64());
+            self.note(system, "imported rows", f64::from(ROWS) / import(node)?.as_secs_f64());
         }
         Ok(())
     }
@@ -195,6 +219,27 @@ impl Figures {
         }
         Ok(())
     }
+}
+
+fn channel() -> String {
+    format!("[[channel]]\nname = \"bench\"\nkind = \"shopify\"\nsecrets = [\"{SECRET}\"]\n")
+}
+
+/// Imports a file of new SKUs, and returns the time of its preview and import.
+fn import(node: &Node) -> Fallible<Duration> {
+    let rows: Vec<String> = (0..ROWS).map(|n| format!("SKU-{n:07},{}", 1 + n % 90)).collect();
+    let path = node.dir.join("levels.csv");
+    std::fs::write(&path, format!("sku,on_hand\n{}\n", rows.join("\n")))?;
+    let url = format!("http://127.0.0.1:{}", node.ports[1]);
+    let mut command = stockraft();
+    command.args(["stock", "import"]).arg(path);
+    command.args(["--yes", "--token", TOKEN, "--node", &url]);
+    let began = Instant::now();
+    let output = command.output()?;
+    if !output.status.success() {
+        return Err(String::from_utf8_lossy(&output.stderr).into_owned().into());
+    }
+    Ok(began.elapsed())
 }
 
 /// Starts a cluster whose memory for new bodies is full. Otherwise a short run would write none to sled.

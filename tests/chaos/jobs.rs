@@ -34,7 +34,7 @@ impl Jobs {
         let settings = json!({ "attempts": 100, "backoff_ms": 0 }).to_string();
         world.ask("PUT", TOPIC, &settings).await;
         let stop = Arc::new(AtomicBool::new(false));
-        let caller = |random| Caller { apis: world.apis.clone(), http: http.clone(), random };
+        let caller = |random| Caller::new(world, http, random);
         let publisher = tokio::spawn(publish(caller(3), Arc::clone(&stop)));
         let worker = tokio::spawn(work(caller(4), Arc::clone(&stop)));
         Self { stop, publisher, worker }
@@ -55,15 +55,20 @@ impl Done {
     }
 }
 
-struct Caller {
+/// A client that asks any member.
+pub(crate) struct Caller {
     apis: Doors,
     http: Http,
     random: u64,
 }
 
 impl Caller {
+    pub(crate) fn new(world: &World, http: &Http, random: u64) -> Self {
+        Self { apis: world.apis.clone(), http: http.clone(), random }
+    }
+
     /// Sends a request to some node. Returns `None` unless it succeeded.
-    async fn ask(&mut self, method: &str, path: &str, body: &Value) -> Option<Value> {
+    pub(crate) async fn ask(&mut self, method: &str, path: &str, body: &Value) -> Option<Value> {
         let authorization = format!("Bearer {TOKEN}");
         let headers = [("authorization", authorization.as_str())];
         let door = *self.apis.one(&mut self.random).await;

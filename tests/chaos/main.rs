@@ -10,6 +10,7 @@
 
 mod clients;
 mod faults;
+mod following;
 mod jobs;
 mod merchant;
 mod plan;
@@ -85,6 +86,7 @@ async fn chaos(mut world: World, seed: u64, lasts: Duration) -> Vec<String> {
     let holders = Holders::start(HOLDERS, &skus, OPERATIONS, &world.apis, &http);
     let movers = clients::Movers::start(&world, seed, &http);
     let jobs = jobs::Jobs::start(&world, &http).await;
+    let following = following::Following::start(&world, &http).await;
     let merchant = merchant::Merchant::start(&world, &http).await;
     let intruder = clients::Intruder::start(&world, &http).await;
     let watch = watch::Watch::start(&world, &http);
@@ -106,6 +108,7 @@ async fn chaos(mut world: World, seed: u64, lasts: Duration) -> Vec<String> {
     traffic.stop().await;
     let all = verdict::Seen {
         book,
+        following,
         held: holders.stop().await,
         moved: movers.stop().await,
         jobs: jobs.stop().await,

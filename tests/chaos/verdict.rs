@@ -11,6 +11,7 @@ use testkit::wan::Link;
 
 use crate::UNITS;
 use crate::clients::{self, Intrusion, Moved};
+use crate::following::Following;
 use crate::jobs::Done;
 use crate::merchant::Count;
 use crate::shops::Shop;
@@ -28,6 +29,7 @@ const _: () = assert!(LATER_S.unsigned_abs() * 1000 > state::limits::FEED_KEEP_M
 /// The records of clients and stores.
 pub(crate) struct Seen {
     pub(crate) book: Book,
+    pub(crate) following: Following,
     pub(crate) held: Report,
     pub(crate) moved: Vec<Moved>,
     pub(crate) jobs: Done,
@@ -67,6 +69,8 @@ pub(crate) async fn give(world: &World, seen: &Seen) -> Vec<String> {
     judge_owners(world, &mut verdict).await;
     let edits = seen.count.check_ledger(world, node);
     verdict.judge("merchant: each undo, rename, merge and close counts once", edits).await;
+    let rebuilt = seen.following.check(node);
+    verdict.judge("messages: they rebuild each level and open order", rebuilt).await;
     verdict
         .judge("replicas: one digest at one index", async {
             agree(&world.member_nodes()).await;

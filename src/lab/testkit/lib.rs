@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | `node`, [`http`], [`ledger`], [`checkout`] | a node's config and process, the HTTP client, the units of each order line, a shop's checkout |
 //! | `testing`, [`cluster`], [`certificates`] | nodes and clusters with the defaults of tests |
-//! | [`book`], [`holders`], [`linearizable`], [`told`] | what senders, clients and workers were told, and its check |
+//! | [`book`], [`follower`], [`holders`], [`linearizable`], [`told`] | what senders, clients and workers were told, and its check |
 //! | [`orders`], [`senders`], [`payloads`], [`issuer`], [`raw`] | webhooks of every kind of channel, and odd requests |
 //! | [`clock`], [`damage`], [`links`], [`power`], [`wan`] | faults of clocks, networks and disks |
 //! | [`skip`] | skips a test for which this machine lacks something |
@@ -28,6 +28,7 @@ pub mod checkout;
 pub mod clock;
 pub mod cluster;
 pub mod damage;
+pub mod follower;
 pub mod holders;
 pub mod http;
 pub mod issuer;

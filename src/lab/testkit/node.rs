@@ -303,8 +303,10 @@ impl Node {
     pub async fn try_list(&self, path: &str, page: usize) -> Result<Vec<Value>, String> {
         let mut items = Vec::new();
         let mut cursor = String::new();
+        let separator = if path.contains('?') { '&' } else { '?' };
         loop {
-            let response = self.call("GET", &format!("{path}?limit={page}{cursor}"), None).await?;
+            let response =
+                self.call("GET", &format!("{path}{separator}limit={page}{cursor}"), None).await?;
             let more =
                 response["items"].as_array().ok_or_else(|| format!("no list: {response}"))?;
             items.extend_from_slice(more);

@@ -20,6 +20,7 @@ mod free_stock;
 mod kit_shares;
 mod locations;
 mod masters;
+mod messages;
 mod oversells;
 mod past;
 mod properties;

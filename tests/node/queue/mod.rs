@@ -1,5 +1,6 @@
 //! Topics, workers and endpoints.
 
 mod endpoints;
+mod following;
 mod topics;
 mod topics_fed;
