@@ -65,15 +65,12 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         }
     }
 
-    /// The time at which the channel was connected; `None` if the shop keeps no log. Each plugin that reports its
-    /// version keeps one.
+    /// The time at which the channel was connected; `None` if the shop keeps no log.
     fn earliest_write(&self) -> Option<Millis> {
         let name = self.channel.name.as_str();
         self.cluster.read_state(|state| {
             let channel = state.data().channels.get(name)?;
-            let protection = state.data().protection(name);
-            let has_log = protection.is_active && protection.plugin().is_some();
-            has_log.then_some(channel.since)
+            state.data().protection(name).logs_writes().then_some(channel.since)
         })
     }
 }

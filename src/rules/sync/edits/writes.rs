@@ -81,10 +81,9 @@ impl Engine {
         }
     }
 
-    /// Returns true if a shop's plugin logs its writes. Each plugin that reports its version does.
+    /// Returns true if a shop's plugin logs its writes.
     pub(super) fn logs_writes(&self, channel: &str) -> bool {
-        let protection = self.data.protection(channel);
-        !self.before_0_5() && protection.is_active && protection.plugin().is_some()
+        !self.before_0_5() && self.data.protection(channel).logs_writes()
     }
 
     /// Remembers an accepted drift, so that a late report of its writes does not count again.

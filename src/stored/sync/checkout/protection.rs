@@ -92,6 +92,12 @@ impl CheckoutProtection {
         self.status.and_then(|(_, status)| status.plugin)
     }
 
+    /// Returns true if the shop's plugin logs its stock writes. Each plugin that reports its version does.
+    #[must_use]
+    pub fn logs_writes(&self) -> bool {
+        self.is_active && self.plugin().is_some()
+    }
+
     /// The number of recent checkouts that proceeded without a response, and the time of their last report.
     #[must_use]
     pub fn unchecked(&self, now: Millis) -> Option<(u64, Millis)> {
