@@ -231,6 +231,8 @@ pub enum WriteOrigin {
     Order,
     /// A push. It is never an edit, and need not be reported.
     Stockraft,
+    /// An author that the shop does not name, because its log has a gap. A reading finds the size of the edit.
+    Unknown,
 }
 
 /// A request to erase personal data. A subject is the hash of a field that identifies a buyer or an order.

@@ -53,7 +53,19 @@ final class WritesTest extends PluginCase {
 		wc_update_product_stock( $this->mug, 1, 'increase' );
 		$GLOBALS['wpdb']->insert_id = 100999;
 		wc_update_product_stock( $this->mug, 1, 'increase' );
-		$this->assertSame( array( 'person 11>12' ), $this->logged() );
+		$this->assertSame( array( 'unknown 11>12' ), $this->logged() );
+	}
+
+	public function test_an_overflow_withholds_origins_until_a_poll_begins_after_it(): void {
+		$polled = fn ( int $since_ms ) => array_column( Write_Log::poll( $since_ms, 0 )['writes'], 'origin' );
+		wc_update_product_stock( $this->mug, 7 );
+		end( $GLOBALS['wpdb']->log )->at_ms = 500;
+		$GLOBALS['wpdb']->insert_id         = 100999;
+		wc_update_product_stock( $this->mug, 15 );
+		wc_reduce_stock_levels();
+		$this->assertSame( array( 'unknown', 'order' ), $polled( 500 ) );
+		$this->assertSame( array( 'unknown', 'order' ), array_column( $this->reported(), 'origin' ) );
+		$this->assertSame( array( 'person', 'order' ), $polled( 501 ) );
 	}
 
 	public function test_the_old_value_is_exact_beside_a_sale(): void {
@@ -112,7 +124,7 @@ final class WritesTest extends PluginCase {
 		end( $GLOBALS['wpdb']->log )->at_ms = 0;
 		wc_update_product_stock( $this->mug, 3 );
 		$this->send_status();
-		$this->assertSame( array( 'person 2>3' ), $this->logged() );
+		$this->assertSame( array( 'unknown 2>3' ), $this->logged() );
 	}
 
 	public function test_an_older_node_gets_no_writes(): void {

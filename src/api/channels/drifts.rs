@@ -78,7 +78,9 @@ const fn origin_in_words(origin: WriteOrigin) -> &'static str {
         WriteOrigin::Person => "The shop reported a change by a person.",
         WriteOrigin::Import => "The shop reported a change by an import.",
         WriteOrigin::App => "The shop reported a change by another app.",
-        WriteOrigin::Order | WriteOrigin::Stockraft => "The shop reported a change.",
+        WriteOrigin::Order | WriteOrigin::Stockraft | WriteOrigin::Unknown => {
+            "The shop reported a change."
+        }
     }
 }
 

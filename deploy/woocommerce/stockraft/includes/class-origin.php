@@ -19,6 +19,7 @@ final class Origin {
 	public const APP       = 'app';
 	public const ORDER     = 'order';
 	public const STOCKRAFT = 'stockraft';
+	public const UNKNOWN   = 'unknown';
 
 	/** The functions of WooCommerce that change stock for an order. Not all of them fire a hook first. */
 	private const ORDER_FUNCTIONS = array( 'wc_reduce_stock_levels', 'wc_increase_stock_levels', 'wc_restock_refunded_items', 'wc_maybe_adjust_line_item_product_stock' );

@@ -97,7 +97,7 @@ final class Pairing {
 
 	/** Deletes the pairing, and all other options and transients of the plugin. */
 	public static function erase(): void {
-		foreach ( array( 'code', 'site', 'timeout_ms', 'latencies', 'unchecked', 'failures', 'original_keys', 'logs_writes' ) as $name ) {
+		foreach ( array( 'code', 'site', 'timeout_ms', 'latencies', 'unchecked', 'failures', 'original_keys', 'logs_writes', 'overflow_ms', 'polled_from_ms' ) as $name ) {
 			delete_option( "stockraft_$name" );
 		}
 		foreach ( array( 'held_edits', 'holds_paused', 'reports_paused', 'status_sent', 'event_lost' ) as $name ) {

@@ -42,8 +42,7 @@ final class Write_Log {
 		if ( ! $is_wanted ) {
 			delete_option( 'stockraft_logs_writes' );
 		} elseif ( self::is_on() ) {
-			$newest = (int) $wpdb->get_var( "SELECT MAX(number) FROM {$wpdb->prefix}stockraft_writes" );
-			$wpdb->query( $wpdb->prepare( "DELETE FROM {$wpdb->prefix}stockraft_writes WHERE number <= %d", $newest - self::ROWS_MAX ) );
+			self::delete_overflow();
 			$wpdb->query( $wpdb->prepare( "DELETE FROM {$wpdb->prefix}stockraft_writes WHERE at_ms < %d", Client::now_ms() - self::KEEP_MS ) );
 		} elseif ( self::create() ) {
 			update_option( 'stockraft_logs_writes', 1, true );
@@ -64,7 +63,7 @@ final class Write_Log {
 			array(
 				'methods'             => 'GET',
 				'permission_callback' => static fn () => wc_rest_check_post_permissions( 'product', 'read' ),
-				'callback'            => static fn ( WP_REST_Request $request ) => self::page( (int) $request->get_param( 'since_ms' ), (int) $request->get_param( 'after' ) ),
+				'callback'            => static fn ( WP_REST_Request $request ) => self::poll( (int) $request->get_param( 'since_ms' ), (int) $request->get_param( 'after' ) ),
 			)
 		);
 	}
@@ -96,6 +95,12 @@ final class Write_Log {
 		return null !== $wpdb->get_var( $wpdb->prepare( "SELECT new_units FROM {$wpdb->prefix}stockraft_writes WHERE token = %s", $token ) );
 	}
 
+	/** Returns a page for a poll, and notes that the node needs no earlier writes. */
+	public static function poll( int $since_ms, int $after ): array|WP_Error {
+		update_option( 'stockraft_polled_from_ms', $since_ms, false );
+		return self::page( $since_ms, $after );
+	}
+
 	/** Returns one page of the writes since a time and after a number. `next` is the `after` of the next page. */
 	public static function page( int $since_ms, int $after ): array|WP_Error {
 		global $wpdb;
@@ -105,13 +110,15 @@ final class Write_Log {
 			self::maintain( false );
 			return new WP_Error( 'stockraft_log_unreadable', __( 'The log of stock changes cannot be read.', 'stockraft' ), array( 'status' => 500 ) );
 		}
-		$write = static fn ( object $row ): array => array(
+		// The node would record these writes at once, and an increase would then hide a deleted decrease.
+		$withheld = self::has_gap() ? array( Origin::PERSON, Origin::IMPORT ) : array();
+		$write    = static fn ( object $row ): array => array(
 			'number'  => (int) $row->number,
 			'token'   => $row->token,
 			'listing' => (int) $row->listing,
 			'old'     => (int) $row->old_units,
 			'new'     => (int) $row->new_units,
-			'origin'  => $row->origin,
+			'origin'  => in_array( $row->origin, $withheld, true ) ? Origin::UNKNOWN : $row->origin,
 			'at_ms'   => (int) $row->at_ms,
 		);
 		return array(
@@ -119,6 +126,22 @@ final class Write_Log {
 			'next'   => count( $rows ) < self::PAGE ? null : (int) end( $rows )->number,
 			'now_ms' => $now_ms,
 		);
+	}
+
+	/** Deletes the writes beyond the row limit, and notes the time of the newest one. */
+	private static function delete_overflow(): void {
+		global $wpdb;
+		$last  = (int) $wpdb->get_var( "SELECT MAX(number) FROM {$wpdb->prefix}stockraft_writes" ) - self::ROWS_MAX;
+		$at_ms = $wpdb->get_var( $wpdb->prepare( "SELECT MAX(at_ms) FROM {$wpdb->prefix}stockraft_writes WHERE number <= %d", $last ) );
+		if ( $at_ms ) {
+			update_option( 'stockraft_overflow_ms', $at_ms, false );
+			$wpdb->query( $wpdb->prepare( "DELETE FROM {$wpdb->prefix}stockraft_writes WHERE number <= %d", $last ) );
+		}
+	}
+
+	/** Returns true if an overflow has deleted writes that the node may not have read. The node itself detects expired writes. */
+	private static function has_gap(): bool {
+		return (int) get_option( 'stockraft_overflow_ms', -1 ) >= (int) get_option( 'stockraft_polled_from_ms' );
 	}
 
 	/** Creates the table unless it exists. Returns false on failure. */

@@ -37,6 +37,7 @@ impl LoggedWrite {
             "order" | "stockraft" => return None,
             "person" => WriteOrigin::Person,
             "import" => WriteOrigin::Import,
+            "unknown" => WriteOrigin::Unknown,
             _ => WriteOrigin::App,
         };
         let token: String =
@@ -86,7 +87,13 @@ mod tests {
     // An order would count twice, and an edit after a restore would be dropped as a repeat.
     #[test]
     fn only_edits_count_and_a_reused_number_has_another_id() {
-        let logged = [("a", "person"), ("b", "import"), ("c", "order"), ("d", "stockraft")];
+        let logged = [
+            ("a", "person"),
+            ("b", "import"),
+            ("c", "order"),
+            ("d", "stockraft"),
+            ("e", "unknown"),
+        ];
         let writes = logged.map(|(token, origin)| {
             serde_json::json!({
                 "number": 7, "token": token, "listing": 18, "old": -2, "new": i64::MAX, "origin": origin, "at_ms": 5,
@@ -97,7 +104,11 @@ mod tests {
             let (id, listing) = (id.into(), "18".into());
             Fact::Written(StockWrite { id, listing, old: -2, new: QUANTITY_MAX, origin, at: 5 })
         };
-        let edits = vec![edit("7-a", WriteOrigin::Person), edit("7-b", WriteOrigin::Import)];
+        let edits = vec![
+            edit("7-a", WriteOrigin::Person),
+            edit("7-b", WriteOrigin::Import),
+            edit("7-e", WriteOrigin::Unknown),
+        ];
         assert_eq!(interpret(body.as_bytes()), Ok(ParseResult::Facts(edits)));
     }
 }

@@ -2,7 +2,7 @@
 
 use proptest::prelude::RngExt as _;
 use proptest::test_runner::{RngAlgorithm, TestRng};
-use state::command::WriteOrigin::{self, App, Import, Order, Person, Stockraft};
+use state::command::WriteOrigin::{self, App, Import, Order, Person, Stockraft, Unknown};
 use state::command::{Command, Fact, StockWrite};
 use state::limits::{DAY_MS, SECOND_MS};
 use state::listing::EditUncertainty;
@@ -157,6 +157,19 @@ fn a_gap_in_the_log_creates_no_stock() {
     shops.poll(0);
     shops.rest();
     shops.assert(15, &[]);
+}
+
+#[test]
+fn an_overflow_of_the_log_creates_no_stock() {
+    let after_losing = |lost: i64| {
+        let mut shops = Shops::paired();
+        shops.overwrite(0, lost);
+        shops.write(0, 15, Unknown);
+        shops.rest();
+        shops
+    };
+    after_losing(7).assert(15, &[]);
+    after_losing(13).assert_kept(15, 10, &[(5, Some(EditUncertainty::Unlogged))]);
 }
 
 // Edits are as small as sales, so that each can hide the other. Reports overtake each other, and repeat.
