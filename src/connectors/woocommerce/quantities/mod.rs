@@ -130,11 +130,14 @@ impl WoocommerceClient {
     ) -> Result<Vec<RowOutcome>, PushError> {
         let key = self.is_atomic.load(Ordering::Relaxed).then(unique);
         let row = |(id, row): &(u64, QuantityRow)| {
-            let mut update = if row.is_relative {
-                json!({ "id": id, "manage_stock": true, "inventory_delta": row.quantity - row.from })
+            let (field, units) = if row.is_relative {
+                ("inventory_delta", row.quantity - row.from)
             } else {
-                json!({ "id": id, "manage_stock": true, "stock_quantity": row.quantity })
+                ("stock_quantity", row.quantity)
             };
+            // A row does not inherit the batch's query. Without `_fields`, the store searches for its related products.
+            let mut update =
+                json!({ "id": id, "manage_stock": true, field: units, "_fields": FIELDS });
             if let (Some(key), Some(fields)) = (&key, update.as_object_mut()) {
                 fields.insert("stockraft_key".into(), json!(key));
                 fields.insert("stockraft_from".into(), json!(row.from));

@@ -116,7 +116,8 @@ async fn variations_go_with_their_parent() {
     assert!(outcomes[4..].iter().all(|one| matches!(one, RowOutcome::Failed(_))), "{outcomes:?}");
     let posted = fake.asked().into_iter().filter(|asked| asked.method == "POST");
     let posted: Vec<_> = posted.map(|asked| (asked.target.clone(), asked.json())).collect();
-    let update = |id| json!({ "id": id, "manage_stock": true, "stock_quantity": 6 });
+    let update =
+        |id| json!({ "id": id, "manage_stock": true, "stock_quantity": 6, "_fields": FIELDS });
     let expected = [
         ("/wp-json/wc/v3/products/batch", vec![93]),
         ("/wp-json/wc/v3/products/100/variations/batch", vec![101, 102]),
@@ -355,7 +356,7 @@ async fn a_relative_row_keeps_what_happened_since_the_reading() {
         let posted: Vec<Value> = posted.map(|asked| asked.json()["update"][0].clone()).collect();
         let sent = sent
             .iter()
-            .map(|(field, units)| json!({ "id": 93, "manage_stock": true, *field: units }));
+            .map(|(field, units)| json!({ "id": 93, "manage_stock": true, *field: units, "_fields": FIELDS }));
         assert_eq!(posted, sent.collect::<Vec<_>>());
     }
 }
