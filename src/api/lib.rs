@@ -14,7 +14,7 @@
 //! | `audits` | checks of the channels and of the ledger |
 //! | `queue` | topics, messages, dead letters and schedules |
 //! | `people` | people, their invitations, passwords and sessions |
-//! | `settings` | mail, chats, backups and tokens that the cluster keeps |
+//! | `settings` | mail, chats, backups, endpoints and tokens that the cluster keeps |
 //! | `cluster` | members, backups, probes and metrics |
 //! | `openapi` | the `OpenAPI` document, its examples, and the reference page |
 //! | `http` | shared: tokens, routes, parsing, proposals, views and errors |
@@ -269,9 +269,9 @@ const ROUTES: &[&[http::route::Route]] = &[
 ];
 
 /// The operations, by the scope that they need.
-fn routes() -> [(OpenApiRouter<AdminApi>, Option<Scope>); 5] {
-    use Scope::{Admin, Read, Stock, Write};
-    [Some(Read), Some(Stock), Some(Write), Some(Admin), None].map(|scope| {
+fn routes() -> [(OpenApiRouter<AdminApi>, Option<Scope>); 6] {
+    use Scope::{Admin, Queue, Read, Stock, Write};
+    [Some(Read), Some(Stock), Some(Queue), Some(Write), Some(Admin), None].map(|scope| {
         let routes = ROUTES.iter().copied().flatten().filter(|route| route.scope == scope);
         (routes.fold(OpenApiRouter::new(), |group, route| group.routes(route.described())), scope)
     })

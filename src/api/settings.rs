@@ -1,7 +1,9 @@
-//! `/v1/settings`: mail, chats, backups and tokens that the cluster keeps. `config::stored` has their keys and checks.
+//! `/v1/settings`: mail, chats, backups, endpoints and tokens that the cluster keeps. `config::stored` has their keys and checks.
 
 use axum::Extension;
 use axum::extract::State;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use state::channel::connections::Sealed;
 use state::command::ApiRequest;
 use state::people::PeopleRejection;
@@ -10,16 +12,18 @@ use crate::http::extract::{Json, Path};
 use crate::http::route::{Route, routes};
 use crate::http::{access, view};
 use crate::{AGREEMENT, AdminApi, Problem, random_id};
-use config::Config;
+use base::clock::now_ms;
 use config::stored::{SECRET_KEYS, SettingName, SettingValues};
+use config::{Config, Scope};
 use model::access::TokenDetails;
 use model::cluster::Confirmation;
 use model::page::ListPage;
-use model::settings::{SavedSetting, SettingDetails, SettingEdit};
+use model::settings::{EndpointTest, SavedSetting, SettingDetails, SettingEdit};
 use node::escrow::Requester;
+use node::queue::endpoint::send_test;
 
 pub(crate) const ROUTES: &[Route] = routes! {
-    Admin: list, put, remove;
+    Admin: list, put, remove, test_endpoint;
 };
 
 /// The settings of this node's config file, and those of the cluster that the file does not have.
@@ -42,7 +46,7 @@ async fn list(State(admin): State<AdminApi>) -> Json<ListPage<SettingDetails>> {
     Json(ListPage { items: items.collect(), next: None })
 }
 
-/// Creates or changes a setting for all nodes. It is stored encrypted. A new token gets a random secret.
+/// Creates or changes a setting for all nodes. It is stored encrypted. A new token or endpoint gets a random secret.
 ///
 /// This needs the scopes `read` and `write` too.
 #[utoipa::path(put, path = "/v1/settings/{name}", operation_id = "put_setting", tag = "cluster",
@@ -79,8 +83,17 @@ async fn put(
         } else if !values.contains_key("secret") {
             values.insert("secret".into(), token.insert(random_id()?).clone());
         }
+    } else if matches!(setting, SettingName::Endpoint(_)) && !values.contains_key("secret") {
+        values.insert("secret".into(), token.insert(signing_secret()?).clone());
     }
-    Config::clone(&admin.config).put_stored(&name, &values).map_err(wrong)?;
+    let needs_0_5 = {
+        let mut config = Config::clone(&admin.config);
+        config.put_stored(&name, &values).map_err(wrong)?;
+        is_new_in_0_5(setting, &config)
+    };
+    if needs_0_5 && admin.read().state().before_0_5() {
+        return Err(Problem::not_begun("this can be set once all members run release 0.5".into()));
+    }
     let sealed = admin.vault.seal_setting(&name, &values);
     let sealed =
         sealed.ok_or_else(|| Problem::internal("the setting cannot be encrypted".into()))?;
@@ -104,6 +117,43 @@ async fn remove(
         return Err(Problem::missing("there is no such setting".into()));
     }
     commit(&admin, name, None).await.map(|()| view::DONE)
+}
+
+/// Posts a signed test message to an endpoint, from this node. Its `type` is `test`.
+#[utoipa::path(post, path = "/v1/settings/{name}/test", operation_id = "test_endpoint", tag = "cluster",
+    params(("name" = String, Path, description = "`endpoint.NAME`")),
+    responses((status = 200, body = EndpointTest)))]
+async fn test_endpoint(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+) -> Result<Json<EndpointTest>, Problem> {
+    let own = name.strip_prefix("endpoint.");
+    let found = admin.config.endpoints.iter().find(|endpoint| own == Some(endpoint.name.as_str()));
+    let endpoint = found.ok_or_else(|| {
+        Problem::missing("there is no such endpoint: name one as endpoint.NAME".into())
+    })?;
+    let id = format!("test_{}", random_id()?);
+    let failure = Box::pin(send_test(endpoint, &id, now_ms())).await.err();
+    Ok(Json(EndpointTest { failure }))
+}
+
+/// A random secret in the format of Standard Webhooks.
+fn signing_secret() -> Result<String, Problem> {
+    let mut key = [0_u8; 32];
+    getrandom::fill(&mut key).map_err(|error| Problem::internal(error.to_string()))?;
+    Ok(format!("whsec_{}", STANDARD.encode(key)))
+}
+
+/// Returns true if a node of release 0.4 could not use this setting of the config.
+fn is_new_in_0_5(setting: SettingName<'_>, config: &Config) -> bool {
+    match setting {
+        SettingName::Endpoint(_) => true,
+        SettingName::Token(own) => {
+            let mut tokens = config.admin.tokens.iter();
+            tokens.any(|token| token.name == own && token.scopes.contains(&Scope::Queue))
+        }
+        SettingName::Mail | SettingName::Backup | SettingName::Chat(_) => false,
+    }
 }
 
 fn check_not_in_file(admin: &AdminApi, name: &str) -> Result<(), Problem> {

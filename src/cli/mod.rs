@@ -149,7 +149,7 @@ enum CliCommand {
     /// Manages console users, and recovers a lost login.
     #[command(after_help = "Example:\n  stockraft user invite NAME --role owner")]
     User(user::UserArgs),
-    /// Manages email, chat, backup and API token settings.
+    /// Manages email, chat, backup, webhook and API token settings.
     #[command(after_help = "Example:\n  stockraft setting list")]
     Setting(setting::SettingArgs),
     /// Shows, receives, adjusts, counts and imports stock.

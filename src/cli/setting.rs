@@ -22,14 +22,20 @@ enum SettingCommand {
     /// Lists the settings of the cluster and of the node's config file, without secrets.
     #[command(after_help = "Example:\n  stockraft setting list")]
     List,
-    /// Creates or changes a setting. For a new token, it prints the secret.
+    /// Creates or changes a setting. For a new token or endpoint, it prints the secret.
     #[command(after_help = "Example:\n  stockraft setting set token.scanner scopes=read,stock")]
     Set {
-        /// mail, backup, chat.NAME or token.NAME.
+        /// mail, backup, chat.NAME, endpoint.NAME or token.NAME.
         name: String,
         /// Its changed values. An empty one removes the key. `env:NAME` and `file:PATH` are read on this computer.
         #[arg(required = true, value_name = "KEY=VALUE", value_parser = pair)]
         values: Vec<(String, String)>,
+    },
+    /// Sends a signed test message to an outgoing webhook.
+    #[command(after_help = "Example:\n  stockraft setting test endpoint.shipping")]
+    Test {
+        /// The setting, as endpoint.NAME.
+        name: String,
     },
     /// Removes a setting.
     #[command(after_help = "Example:\n  stockraft setting remove token.scanner")]
@@ -56,6 +62,15 @@ pub(super) async fn run(SettingArgs { command, target }: SettingArgs) -> Result<
             show(&target, &saved, |saved| {
                 vec![vec![line(saved.token.as_deref().unwrap_or("saved"))]]
             });
+        }
+        SettingCommand::Test { name } => {
+            let tested = fetch(&target, calls::test_endpoint(&name)).await?;
+            if let Some(reason) = &tested.failure {
+                return Err(CommandError::Operation(format!(
+                    "the test of {name} failed: {reason}"
+                )));
+            }
+            show(&target, &tested, |_| vec![vec!["accepted".into()]]);
         }
         SettingCommand::Remove { name } => {
             let done = fetch(&target, calls::remove_setting(&name)).await?;

@@ -52,7 +52,7 @@ use model::reorder::ReorderLine;
 use model::report::{SalesReport, StockValue};
 use model::reservations::{More, ReservationDetails, ReserveRequest, UnitsToSell};
 use model::rotation::{RotationRequest, RotationStatus};
-use model::settings::{SavedSetting, SettingDetails, SettingEdit};
+use model::settings::{EndpointTest, SavedSetting, SettingDetails, SettingEdit};
 use model::stock::{Locations, PreorderQueue, Shortfall, StockDays, StockDetails};
 
 /// One row of the table, for its comparison with the `OpenAPI` document.
@@ -126,6 +126,7 @@ operations! {
     GET "/v1/settings" list_settings() => ListPage<SettingDetails>;
     DELETE "/v1/settings/{name}" remove_setting(name: &str) => Confirmation;
     PUT "/v1/settings/{name}" put_setting(name: &str) body: &SettingEdit => SavedSetting;
+    POST "/v1/settings/{name}/test" test_endpoint(name: &str) => EndpointTest;
     GET "/v1/token" get_token() => TokenDetails;
 
     // Stock

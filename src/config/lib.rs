@@ -272,6 +272,8 @@ pub enum Scope {
     Read,
     /// Count, receive, transfer and take returns. `Write` includes it.
     Stock,
+    /// Publish, lease and finish messages. `Write` includes it.
+    Queue,
     /// Change stock and mappings.
     Write,
     /// Change the cluster.

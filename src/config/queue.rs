@@ -220,7 +220,7 @@ impl EndpointConfig {
         (24..=64).contains(&key.len()).then_some(key)
     }
 
-    fn check(&mut self, path: &Path, private: bool) -> Vec<String> {
+    pub(super) fn check(&mut self, path: &Path, private: bool) -> Vec<String> {
         let mut errors = Vec::new();
         if self.group.is_empty() {
             self.group.clone_from(&self.name);

@@ -7,7 +7,7 @@ use connectors::settings::{CHANNEL_NAME_RULE, is_channel_name};
 use serde::de::DeserializeOwned;
 use toml::{Table, Value};
 
-use crate::{AdminToken, BackupConfig, Config, NotifyConfig};
+use crate::{AdminToken, BackupConfig, Config, EndpointConfig, NotifyConfig};
 
 /// The values of one setting, by key.
 pub type SettingValues = BTreeMap<String, String>;
@@ -34,6 +34,8 @@ pub enum SettingName<'a> {
     Backup,
     /// `chat.NAME`
     Chat(&'a str),
+    /// `endpoint.NAME`
+    Endpoint(&'a str),
     /// `token.NAME`
     Token(&'a str),
 }
@@ -44,12 +46,13 @@ impl<'a> SettingName<'a> {
         match (name, name.split_once('.')) {
             ("mail", _) => Ok(Self::Mail),
             ("backup", _) => Ok(Self::Backup),
-            (_, Some(("chat" | "token", own))) if !is_channel_name(own) => {
+            (_, Some(("chat" | "endpoint" | "token", own))) if !is_channel_name(own) => {
                 Err(CHANNEL_NAME_RULE.into())
             }
             (_, Some(("chat", own))) => Ok(Self::Chat(own)),
+            (_, Some(("endpoint", own))) => Ok(Self::Endpoint(own)),
             (_, Some(("token", own))) => Ok(Self::Token(own)),
-            _ => Err("a setting is mail, backup, chat.NAME or token.NAME".into()),
+            _ => Err("a setting is mail, backup, chat.NAME, endpoint.NAME or token.NAME".into()),
         }
     }
 
@@ -69,6 +72,9 @@ impl<'a> SettingName<'a> {
                 "s3.secret_access_key",
             ],
             Self::Chat(_) => &["kind", "url", "console_url"],
+            Self::Endpoint(_) => {
+                &["url", "topic", "group", "secret", "timeout", "concurrency", "home"]
+            }
             Self::Token(_) => &["scopes", "secret"],
         }
     }
@@ -86,7 +92,9 @@ impl<'a> SettingName<'a> {
             }
             let value: Value = match (self, key.as_str()) {
                 (_, "console_url") => continue,
-                (_, "keep") => text.parse::<u32>().map_err(|_| "keep: a whole number")?.into(),
+                (_, "keep" | "concurrency" | "home") => {
+                    text.parse::<u32>().map_err(|_| format!("{key}: a whole number"))?.into()
+                }
                 (Self::Mail, "to") | (_, "scopes") => text
                     .split([',', ';', ' '])
                     .filter(|item| !item.is_empty())
@@ -100,7 +108,7 @@ impl<'a> SettingName<'a> {
             };
         }
         table.extend((!s3.is_empty()).then(|| ("s3".to_string(), s3.into())));
-        if let Self::Chat(name) | Self::Token(name) = self {
+        if let Self::Chat(name) | Self::Endpoint(name) | Self::Token(name) = self {
             table.insert("name".into(), name.into());
         }
         table.try_into().map_err(|error| error.message().into())
@@ -126,6 +134,9 @@ impl Config {
         }
         for chat in &self.notify.chats {
             add(&format!("chat.{}", chat.name), "kind", &word(&chat.kind));
+        }
+        for endpoint in &self.endpoints {
+            add(&format!("endpoint.{}", endpoint.name), "topic", &endpoint.topic);
         }
         for token in &self.admin.tokens {
             let scopes: Vec<_> = token.scopes.iter().map(|scope| word(scope)).collect();
@@ -168,6 +179,16 @@ impl Config {
                 }
                 self.backup = Some(backup);
                 "backup"
+            }
+            SettingName::Endpoint(own) => {
+                let mut endpoint: EndpointConfig = setting.section(values)?;
+                if let Some(reason) = endpoint.check(Path::new(""), true).pop() {
+                    return Err(reason);
+                }
+                self.endpoints.retain(|endpoint| endpoint.name != own);
+                self.endpoints.push(endpoint);
+                // Each endpoint is a section, so that a change restarts no other.
+                name
             }
             SettingName::Token(own) => {
                 let mut token: AdminToken = setting.section(values)?;

@@ -11,7 +11,7 @@ use crate::{Named as _, OpenEnum, named_enum};
 pub struct TokenDetails {
     /// The name under which its changes are recorded.
     pub name: String,
-    /// `read`, `stock`, `write` and `admin`, as far as it has them.
+    /// `read`, `stock`, `queue`, `write` and `admin`, as far as it has them.
     #[schema(value_type = Vec<String>)]
     pub scopes: Vec<OpenEnum<TokenScope>>,
     /// The role, if the token is the session of a person.
@@ -25,7 +25,7 @@ impl TokenDetails {
     #[must_use]
     pub fn allows(&self, scope: TokenScope) -> bool {
         self.scopes.contains(&scope.into())
-            || scope == TokenScope::Stock && self.allows(TokenScope::Write)
+            || scope.is_part_of_write() && self.allows(TokenScope::Write)
     }
 
     /// Returns true if it allows everything.
@@ -113,4 +113,14 @@ pub const PASSWORD_LEN_MIN: usize = 10;
 named_enum! {
     UserRole { Owner = "owner", Manager = "manager", Warehouse = "warehouse", Viewer = "viewer" }
 }
-named_enum! { TokenScope { Read = "read", Stock = "stock", Write = "write", Admin = "admin" } }
+named_enum! {
+    TokenScope { Read = "read", Stock = "stock", Queue = "queue", Write = "write", Admin = "admin" }
+}
+
+impl TokenScope {
+    /// Returns true for the narrower scopes that `write` includes.
+    #[must_use]
+    pub const fn is_part_of_write(self) -> bool {
+        matches!(self, Self::Stock | Self::Queue)
+    }
+}

@@ -1,4 +1,4 @@
-//! Settings that the cluster keeps: mail, chats, backups and API tokens.
+//! Settings that the cluster keeps: mail, chats, backups, endpoints and API tokens.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 /// A setting.
 #[derive(Default, Deserialize, Serialize, ToSchema)]
 pub struct SettingDetails {
-    /// `mail`, `backup`, `chat.NAME` or `token.NAME`.
+    /// `mail`, `backup`, `chat.NAME`, `endpoint.NAME` or `token.NAME`.
     pub name: String,
     /// True if this node's config file has it. The file's values win.
     pub in_file: bool,
@@ -31,6 +31,13 @@ pub struct SettingEdit {
 /// A setting that was saved.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct SavedSetting {
-    /// The secret of a new token. It is not shown again.
+    /// The secret of a new token, or the signing secret of a new endpoint. It is not shown again.
     pub token: Option<String>,
+}
+
+/// The result of a test message to an endpoint.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct EndpointTest {
+    /// The reason for a failure. Null if the endpoint responded with 2xx.
+    pub failure: Option<String>,
 }

@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { after, before } from "node:test";
 import {
-  Node, Shop, actAs, browse, click, eventually, field, file, fill, follow, inspect, mailServer, page, people, press, scan, sees, stop, task,
+  Node, Shop, actAs, browse, chatWebhook, click, eventually, field, file, fill, follow, inspect, mailServer, page, people, press,
+  scan, sees, stop, task,
 } from "./world.js";
 
 const PASSWORD = "correct horse";
@@ -116,6 +117,17 @@ task("Ann", "set up backups and a token", async () => {
   assert.equal(await field("Every day at").inputValue(), "04:30");
   await sees(page, "me read, write, admin set in the config file");
   await inspect(page, "settings");
+});
+
+task("Ann", "add and test an outgoing webhook", async () => {
+  const posts = [];
+  await follow("Settings");
+  await fill({ "Endpoint name": "shipping", "Endpoint URL": await chatWebhook(posts) });
+  await press("Add the endpoint");
+  assert.match(await field("The signing secret").inputValue(), /^whsec_/);
+  await press(/^Test$/);
+  await sees(page, "The endpoint accepted a test message");
+  assert.ok(posts.some((body) => JSON.parse(body).type === "test"));
 });
 
 task("Ann", "add a second warehouse", async () => {

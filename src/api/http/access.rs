@@ -117,6 +117,7 @@ pub(crate) const fn token_scope(scope: Scope) -> TokenScope {
     match scope {
         Scope::Read => TokenScope::Read,
         Scope::Stock => TokenScope::Stock,
+        Scope::Queue => TokenScope::Queue,
         Scope::Write => TokenScope::Write,
         Scope::Admin => TokenScope::Admin,
     }
@@ -160,7 +161,7 @@ pub(crate) async fn check(
             Err(reason) => Problem::bad_request(reason).into_response(),
         }
     } else {
-        let wider = if *scope == Scope::Stock { "write or " } else { "" };
+        let wider = if token_scope(*scope).is_part_of_write() { "write or " } else { "" };
         let lacks = format!("this needs the scope {wider}{}", token_scope(*scope).name());
         Problem::forbidden(lacks).into_response()
     };

@@ -43,7 +43,8 @@ pub(crate) fn complete(api: &mut utoipa::openapi::OpenApi, scope: Option<Scope>)
     for operation in api.paths.paths.values_mut().flat_map(operations) {
         if let Some(scope) = scope {
             // Any one of the requirements suffices.
-            let scopes = (scope == Scope::Stock).then_some(Scope::Write).into_iter().chain([scope]);
+            let wider = token_scope(scope).is_part_of_write().then_some(Scope::Write);
+            let scopes = wider.into_iter().chain([scope]);
             let required = |scope| SecurityRequirement::new("token", [token_scope(scope).name()]);
             operation.security = Some(scopes.map(required).collect());
         }

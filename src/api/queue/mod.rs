@@ -11,8 +11,8 @@ use crate::http::route::{Route, routes};
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: topics::list, topics::get, dead_letters::messages, dead_letters::dead;
-    Write: messages::publish, messages::lease, messages::ack, messages::nack, messages::extend,
-        dead_letters::redrive, dead_letters::forget, dead_letters::remove, topics::pause,
+    Queue: messages::publish, messages::lease, messages::ack, messages::nack, messages::extend;
+    Write: dead_letters::redrive, dead_letters::forget, dead_letters::remove, topics::pause,
         topics::resume, topics::begin, schedules::put, schedules::delete;
     Admin: topics::put, topics::delete, topics::disband;
 };

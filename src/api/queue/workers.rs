@@ -29,7 +29,7 @@ enum Verb {
 }
 
 impl WorkRequest {
-    /// Admits a request to publish, lease or ack, if it has a plain address and a token that may write.
+    /// Admits a request to publish, lease or ack, if it has a plain address and a token for queue work.
     pub(crate) fn admit(admin: &AdminApi, request: &mut Request<ClientBody>) -> Option<Self> {
         let (topic, verb) = request.uri().path().strip_prefix("/v1/topics/")?.split_once('/')?;
         let verb = match verb {
@@ -43,7 +43,8 @@ impl WorkRequest {
             return None;
         }
         let asker = access::sent_token(admin, request.headers());
-        let asker = asker.filter(|asker| asker.scopes.contains(&Scope::Write))?;
+        let allows_work = |scope: &Scope| matches!(scope, Scope::Queue | Scope::Write);
+        let asker = asker.filter(|asker| asker.scopes.iter().any(allows_work))?;
         let (topic, caller) = (topic.to_owned(), request.extensions().get::<Caller>()?.clone());
         access::admit(&asker.name, request);
         Some(Self { topic, verb, caller })

@@ -23,6 +23,7 @@ use crate::replica::cluster_view::{ClusterMember, ClusterView};
 use crate::replica::history;
 use base::Backoff;
 use base::http::retry_after_within_ms;
+use config::EndpointConfig;
 use connectors::api::{ApiCall, ChannelApi};
 
 /// How often this node checks for messages while nothing is applied.
@@ -44,7 +45,7 @@ const RESPONSE_BYTES_MAX: usize = 64 << 10;
 /// Pushes to one endpoint.
 pub struct Endpoint {
     /// The endpoint's address and signing keys.
-    pub config: config::EndpointConfig,
+    pub config: EndpointConfig,
     /// The id of this node.
     pub node: u64,
     /// The cluster, where messages are leased, and this node's history with their bodies.
@@ -113,11 +114,28 @@ pub async fn run(endpoint: Endpoint, stop: CancellationToken) {
     }
 }
 
+/// Posts a test message, which is in no topic. Returns the reason unless the endpoint responds with 2xx.
+pub async fn send_test(config: &EndpointConfig, id: &str, now_ms: u64) -> Result<(), String> {
+    let body = serde_json::json!({ "type": "test", "topic": config.topic }).to_string();
+    let call = signed_post(config, id, body.into_bytes(), now_ms);
+    let api = client(config)?;
+    let status = api.send(call).await.map_err(|error| error.to_string())?.status;
+    if status.is_success() { Ok(()) } else { Err(format!("it responds with {status}")) }
+}
+
+fn client(config: &EndpointConfig) -> Result<ChannelApi, String> {
+    Ok(ChannelApi::new(&config.url)?.bounded(RESPONSE_BYTES_MAX).lasting(config.timeout.duration()))
+}
+
+fn signed_post(config: &EndpointConfig, id: &str, body: Vec<u8>, now_ms: u64) -> ApiCall {
+    ApiCall::post("").body("application/json", body).signed(config.key().as_slice(), id, now_ms)
+}
+
 impl Endpoint {
     async fn push(&self) {
         let name = &self.config.name;
-        let api = match ChannelApi::new(&self.config.url) {
-            Ok(api) => api.bounded(RESPONSE_BYTES_MAX).lasting(self.config.timeout.duration()),
+        let api = match client(&self.config) {
+            Ok(api) => api,
             Err(reason) => {
                 return tracing::error!(endpoint = name, why = reason, "nothing is pushed to it");
             }
@@ -216,10 +234,7 @@ impl Endpoint {
         // The log index makes the id unique: a cluster that was restored from a backup assigns some numbers again, and
         // receivers know them.
         let id = format!("msg_{number}_{:x}_{:x}", leased.lease.message.0, leased.message.index);
-        let keys: Vec<Vec<u8>> = self.config.key().into_iter().collect();
-        let call =
-            ApiCall::post("").body("application/json", body).signed(&keys, &id, (self.clock)());
-        match api.send(call).await {
+        match api.send(signed_post(&self.config, &id, body, (self.clock)())).await {
             Err(broken) => PostOutcome::Failed(None, broken.to_string()),
             Ok(response) if response.status.is_success() => PostOutcome::Taken,
             Ok(response) if response.status == StatusCode::GONE => PostOutcome::Gone,

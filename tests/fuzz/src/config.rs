@@ -57,7 +57,7 @@ fn stored(text: &str) {
     let mut config = Config::parse(bare, Path::new("stockraft.toml")).expect("it is valid");
     let pairs = text.lines().filter_map(|line| line.split_once('='));
     let values = pairs.map(|(key, value)| (key.trim().into(), value.trim().into())).collect();
-    for name in ["mail", "backup", "chat.team", "token.erp"] {
+    for name in ["mail", "backup", "chat.team", "endpoint.erp", "token.erp"] {
         let is_used = config.put_stored(name, &values).is_ok();
         assert_eq!(is_used, config.stored.used.contains(name));
         assert!(config.file_settings().is_empty(), "a refused setting is in use");

@@ -16,9 +16,11 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{HeaderMap, Method, Response};
 use hyper_util::rt::TokioIo;
-use serde_json::Value;
+use serde_json::{Value, json};
 use testkit::{Cluster, Node, orders, unique, until, until_true};
 use tokio::net::TcpListener;
+
+use crate::support::command::{at, run};
 
 /// A request to an endpoint, with the status that the endpoint answered.
 #[derive(Clone, Debug)]
@@ -190,4 +192,43 @@ async fn an_endpoint_that_is_gone_is_left_alone() {
     }
     until_true("the other takes all", async || other.taken().len() == 4).await;
     assert_eq!(gone.posted().len(), 1);
+}
+
+// An endpoint that is stored at another node than its home would get nothing, or keep its old URL.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stored_endpoint_is_tested_and_follows_its_setting() {
+    let (old, new) = (Hook::start(&[500]).await, Hook::start(&[]).await);
+    let url = |hook: &Hook| format!("http://127.0.0.1:{}/hook", hook.port);
+    let cluster = Cluster::start(2, testkit::steady).await;
+    let node = &cluster.nodes[1];
+    let setting = |words: &str| run(&mut at(node, &format!("setting {words}")));
+    let edit = json!({ "values": { "url": url(&old), "topic": "orders.created" } });
+    let saved = until("the endpoint is stored", async || {
+        node.call("PUT", "/v1/settings/endpoint.shipper", Some(&edit)).await.ok()
+    })
+    .await;
+    assert!(saved["token"].as_str().unwrap().starts_with("whsec_"));
+    assert!(!setting("list").said.contains("whsec_"));
+    for (words, reason) in [
+        ("test endpoint.shipper", "responds with 500"),
+        ("test endpoint.other", "no such endpoint"),
+        ("set endpoint.shipper concurrency=0", "between 1 and"),
+        ("set endpoint.shipper url=/hook", "names no host"),
+    ] {
+        setting(words).ends(1, reason);
+    }
+    let order = sell(node).await;
+    until_true("the order is posted", async || !old.taken().is_empty()).await;
+    assert_eq!(old.taken()[0].body["order"], order);
+
+    // A new group starts with the oldest message.
+    let values = format!("url={} secret={} group=again timeout=20s", url(&new), secret());
+    setting(&format!("set endpoint.shipper {values}")).ends(0, "saved");
+    until_true("the new URL is used", async || !new.taken().is_empty()).await;
+    setting("test endpoint.shipper").ends(0, "accepted");
+    let posted = new.posted();
+    assert!(posted.iter().all(|posted| posted.genuine), "{posted:?}");
+    assert_eq!(posted[1].body, json!({ "type": "test", "topic": "orders.created" }));
+    setting("remove endpoint.shipper").ends(0, "removed");
+    setting("test endpoint.shipper").ends(1, "no such endpoint");
 }

@@ -1,4 +1,4 @@
-//! The page `settings`: mail, chats, backups and API tokens. `feeds` is the page of the feeds.
+//! The page `settings`: mail, chats, backups, outgoing webhooks and API tokens. `feeds` is the page of the feeds.
 
 mod feeds;
 
@@ -19,6 +19,7 @@ pub(super) const ROUTES: &[Route] = routes![
     page "settings" => page,
     action "settings/save" => save,
     action "settings/remove" => remove,
+    action "settings/test" => test_endpoint,
     page "settings/feeds" => feeds::page,
     action "settings/feeds/add" => feeds::add,
     action "settings/feeds/fetch" => feeds::fetch,
@@ -48,7 +49,7 @@ impl SettingsPage<'_> {
         self.all.iter().find(|setting| setting.name == name)
     }
 
-    /// The chats or the tokens, each with its own name.
+    /// The chats, the endpoints or the tokens, each with its own name.
     fn named(&self, prefix: &str) -> Vec<(&str, &SettingDetails)> {
         self.all
             .iter()
@@ -110,7 +111,7 @@ async fn page(visit: &Visit) -> Outcome {
 #[derive(Deserialize)]
 struct Chosen {
     setting: String,
-    /// The name of a new chat or token.
+    /// The name of a new chat, endpoint or token.
     new: Option<String>,
 }
 
@@ -140,10 +141,19 @@ async fn save(visit: &Visit) -> Outcome {
     }
     match visit.fetch(calls::put_setting(&name, &SettingEdit { values })).await? {
         SavedSetting { token: Some(secret) } => {
-            reply::parts(&SecretPart { title: "The new token", secret: &secret })
+            let title = if setting == "endpoint" { "The signing secret" } else { "The new token" };
+            reply::parts(&SecretPart { title, secret: &secret })
         }
         SavedSetting { token: None } => Ok(Done::new("Saved for all servers.").into()),
     }
+}
+
+async fn test_endpoint(visit: &Visit) -> Outcome {
+    let Chosen { setting, .. } = visit.input()?;
+    if let Some(reason) = visit.fetch(calls::test_endpoint(&setting)).await?.failure {
+        return Err(Rejection::new(format!("The test failed: {}.", isolated(&reason))));
+    }
+    Ok(Done::new("The endpoint accepted a test message.").into())
 }
 
 async fn remove(visit: &Visit) -> Outcome {
