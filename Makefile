@@ -12,7 +12,7 @@ RUNNER = $(CARGO) build --workspace --locked --bin test-runner && CARGO="$(CARGO
 # The test program of `make test-one`.
 IN ?= state
 
-.PHONY: run package test test-all test-one test-long test-fresh test-planted planted-in-nodes planted-in-source test-plugin test-upgrade chaos soak check doc docs reference screenshots lint lint-plugin lint-scripts conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-messages bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
+.PHONY: run package package-typescript test test-all test-one test-long test-fresh test-planted planted-in-nodes planted-in-source test-plugin test-upgrade chaos soak check doc docs reference screenshots lint lint-plugin lint-scripts conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-messages bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
 
 run: ## runs a local cluster with simulated shops; Ctrl-C stops it and checks the result
 	$(CARGO) --config .cargo/run.toml run --locked -- demo
@@ -24,11 +24,16 @@ package: ## builds a Debian package, a tarball and the optimised binary with its
 	$(CARGO) build --profile dist --locked --bin stockraft
 	deploy/package/build $(or $(CARGO_TARGET_DIR),target)/dist/stockraft target/package
 
+package-typescript: ## builds the npm tarball in target/package, with types from the binary's OpenAPI document; BINARY=path skips the Rust build
+	$(if $(BINARY),,$(CARGO) build --locked --bin stockraft)
+	npm install --silent --no-audit --no-fund --prefix deploy/typescript
+	node deploy/typescript/build.js $(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/debug/stockraft) target/package
+
 test: ## runs the quick tests of every area, with fixed seeds; needs no root and no further tool
 	$(RUNNER) quick
 
 test-all: test ## adds the slow tests, and those that need root or a tool; lists what it had to skip
-	@for folder in tests/console tests/openapi; do ! command -v npm >/dev/null || npm ls --prefix $$folder >/dev/null 2>&1 || \
+	@for folder in tests/console tests/openapi deploy/typescript; do ! command -v npm >/dev/null || npm ls --prefix $$folder >/dev/null 2>&1 || \
 	npm install --silent --no-audit --no-fund --prefix $$folder || echo "npm could not install the packages of $$folder"; done
 	$(RUNNER) slow
 
@@ -94,9 +99,11 @@ lint-plugin: ## syntax, style and undefined variables in the WooCommerce plugin
 	@if command -v phpcs >/dev/null && command -v phpmd >/dev/null; then cd deploy/woocommerce && phpcs && phpmd stockraft text phpmd.xml; \
 	else echo "skipped: phpcs or phpmd is not installed, so the WooCommerce plugin was not linted"; fi
 
-lint-scripts: ## ESLint and TypeScript on the console's scanner, and ESLint on its tests
+lint-scripts: ## ESLint and TypeScript on the console's scanner and the TypeScript package, and ESLint on their tests
 	@if command -v npm >/dev/null; then npm install --silent --no-audit --no-fund --prefix tests/lint && \
 	tests/lint/node_modules/.bin/eslint -c tests/lint/eslint.config.js tests/lint/*.js src/console/static/scan.js tests/console/team.test.js tests/console/guide.test.js tests/console/upkeep.test.js tests/console/places.test.js && \
+	tests/lint/node_modules/.bin/eslint -c tests/lint/eslint.config.js deploy/typescript/build.js deploy/typescript/src tests/typescript && \
+	tests/lint/node_modules/.bin/tsc -p tests/lint && \
 	tests/lint/node_modules/.bin/tsc --noEmit --allowJs --checkJs --strict --skipLibCheck --target es2023 src/console/static/scan.js; \
 	else echo "skipped: npm is not installed, so the scripts were not linted"; fi
 

@@ -4,3 +4,4 @@ mod endpoints;
 mod following;
 mod topics;
 mod topics_fed;
+mod workers;
