@@ -57,15 +57,6 @@ pub(super) fn one_node(target: &NodeAddress) -> Result<(), CommandError> {
     Ok(())
 }
 
-impl From<ClientError> for CommandError {
-    fn from(error: ClientError) -> Self {
-        match error {
-            ClientError::Setup(reason) => Self::Usage(reason),
-            other => Self::Operation(other.to_string()),
-        }
-    }
-}
-
 /// Sends a request to the node. Returns the answer if it succeeded.
 pub(super) fn fetch<T: DeserializeOwned>(
     target: &NodeAddress,

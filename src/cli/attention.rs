@@ -5,30 +5,47 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 
 use super::ask::{fetch, fetch_with_timeout};
-use super::output::{Rows, line, show, table};
+use super::output::{Rows, line, show, show_found, table};
 use super::{CommandError, NodeAddress};
 use client::calls;
 use model::attention::{AttentionItem, AttentionList, AttentionQuery, HideRequest, UnhideRequest};
 
 /// How long a node waits for a mail server or a chat.
 const SEND_TIMEOUT: Duration = Duration::from_secs(15);
+/// The most items of one kind that a node lists.
+const LISTED_MAX: usize = 500;
 
 #[derive(Args)]
 pub(super) struct AttentionArgs {
     #[command(subcommand)]
     command: Option<AttentionCommand>,
+    #[command(flatten)]
+    filter: ItemFilter,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+#[derive(Args)]
+struct ItemFilter {
     /// Maximum number of items of each kind, up to 500. Defaults to 20.
     #[arg(long)]
     limit: Option<usize>,
     /// List the items that are snoozed or dismissed.
     #[arg(long)]
     hidden: bool,
-    #[command(flatten)]
-    target: NodeAddress,
 }
 
 #[derive(Subcommand)]
 enum AttentionCommand {
+    /// Lists the items that need attention. This is the default.
+    #[command(after_help = "Example:\n  stockraft attention list --hidden")]
+    List(ItemFilter),
+    /// Shows one item, with its fix.
+    #[command(after_help = "Example:\n  stockraft attention show unlinked/shopify")]
+    Show {
+        /// The item's id, which the list shows in brackets.
+        id: String,
+    },
     /// Sends a test alert to the configured email addresses and chats.
     #[command(after_help = "Example:\n  stockraft attention test")]
     Test,
@@ -56,10 +73,14 @@ enum AttentionCommand {
 }
 
 pub(super) async fn run(args: AttentionArgs) -> Result<(), CommandError> {
-    let AttentionArgs { command, limit, hidden, target } = args;
+    let AttentionArgs { command, filter: ItemFilter { limit, hidden }, target } = args;
     let hide = |id, for_ms| calls::hide_attention_item(&HideRequest { id, for_ms, version: None });
     let call = match command {
         None => return list(&target, limit, hidden).await,
+        Some(AttentionCommand::List(own)) => {
+            return list(&target, own.limit.or(limit), own.hidden || hidden).await;
+        }
+        Some(AttentionCommand::Show { id }) => return show_item(&target, &id).await,
         Some(AttentionCommand::Test) => return test(&target).await,
         Some(AttentionCommand::Snooze { id, duration }) => {
             hide(id, Some(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)))
@@ -86,6 +107,20 @@ async fn list(
         if hidden { hidden_rows(&shown) } else { rows(&shown) }
     });
     Ok(())
+}
+
+async fn show_item(target: &NodeAddress, id: &str) -> Result<(), CommandError> {
+    let query = AttentionQuery { limit: Some(LISTED_MAX), ..AttentionQuery::default() };
+    let list = fetch(target, calls::list_attention().query(&query)).await?.into_inner().by_fix();
+    let waiting = list.groups.iter().flat_map(|group| &group.items);
+    let item = waiting
+        .chain(&list.hidden)
+        .chain(&list.status)
+        .flat_map(|item| std::iter::once(item).chain(&item.inside))
+        .find(|item| item.id == id);
+    show_found(target, &format!("item {id:?}"), item, |items| {
+        items.iter().flat_map(|item| as_rows(&item_lines(item))).collect()
+    })
 }
 
 async fn test(target: &NodeAddress) -> Result<(), CommandError> {

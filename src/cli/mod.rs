@@ -9,7 +9,7 @@
 //! | `cluster` | `cluster`, `setup`, `join`, `cert`, `check`, `doctor` |
 //! | `order`, `queue`, `attention`, `audit`, `report`, `user`, `setting`, `sim_marketplace` | the command of the same name |
 //! | `help`, `manual` | the groups of `--help`; `completions`, `man` |
-//! | `ask`, `output`, `logging` | shared: requests to a node, tables and JSON, the log |
+//! | `ask`, `output`, `error`, `logging` | shared: requests to a node, tables and JSON, errors, the log |
 //!
 //! `demo` and `sim` are in `src/lab/`.
 
@@ -18,6 +18,7 @@ mod attention;
 mod audit;
 mod channel;
 mod cluster;
+mod error;
 mod help;
 mod import;
 mod logging;
@@ -40,6 +41,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 
 use base::terminal::{print_error, print_line};
+use error::CommandError;
 pub use help::command;
 use model::{Named, OpenEnum};
 
@@ -257,10 +259,19 @@ struct NodeAddress {
     #[arg(long, env = "STOCKRAFT_TOKEN", hide_env_values = true, global = true)]
     token: Option<String>,
     /// The output format.
-    #[arg(long, value_enum, default_value_t = Output::Table, global = true)]
+    #[arg(long, short, value_enum, default_value_t = Output::Table, global = true)]
     output: Output,
+    /// Print results and errors as JSON, like --output json.
+    #[arg(long, global = true)]
+    json: bool,
     #[arg(skip)]
     client: OnceLock<client::ApiClient>,
+}
+
+impl NodeAddress {
+    const fn output(&self) -> Output {
+        if self.json { Output::Json } else { self.output }
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -277,24 +288,30 @@ fn one_of<T: Named + Send + Sync>() -> impl TypedValueParser<Value = OpenEnum<T>
 /// Runs the command that the process was started with.
 #[must_use]
 pub fn main() -> ExitCode {
-    let cli = Cli::from_arg_matches(&command().get_matches()).unwrap_or_else(|error| error.exit());
+    let output = error::requested_output(std::env::args_os());
+    let cli = match command().try_get_matches().and_then(|matches| Cli::from_arg_matches(&matches))
+    {
+        Ok(cli) => cli,
+        Err(error) if output == Output::Json && error.use_stderr() => {
+            return CommandError::Usage(error.to_string()).report(output);
+        }
+        Err(error) => error.exit(),
+    };
     logging::start();
     end_with_any_panic();
     plant_bug();
     let runtime = match tokio::runtime::Runtime::new() {
         Ok(runtime) => runtime,
-        Err(error) => return fail(&format!("cannot start: {error}")),
+        Err(error) => {
+            return CommandError::Operation(format!("cannot start: {error}")).report(output);
+        }
     };
     let outcome = runtime.block_on(run(cli.command));
     // A blocking task that still runs must not keep the process alive.
     runtime.shutdown_timeout(std::time::Duration::from_secs(1));
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
-        Err(CommandError::Operation(reason)) => fail(&reason),
-        Err(CommandError::Usage(reason)) => {
-            logging::last_words(&reason);
-            ExitCode::from(2)
-        }
+        Err(error) => error.report(output),
     }
 }
 
@@ -340,25 +357,12 @@ async fn run(command: CliCommand) -> Result<(), CommandError> {
     }
 }
 
-/// Why a command failed.
-enum CommandError {
-    /// The operation failed: exit code 1.
-    Operation(String),
-    /// The usage was wrong: exit code 2.
-    Usage(String),
-}
-
 /// Runs a simulation on a thread of its own, because it has its own clock and runtime.
 async fn simulate(options: sim::SimOptions) -> Result<(), CommandError> {
     let run = base::task::blocking(move || sim::run(&options, print_line));
     run.await
         .map_err(|error| CommandError::Operation(error.to_string()))?
         .map_err(CommandError::Operation)
-}
-
-fn fail(reason: &str) -> ExitCode {
-    logging::last_words(&format!("stockraft: {reason}"));
-    ExitCode::FAILURE
 }
 
 /// Ends the process at any panic. A node that lost one thread must not continue without it.
@@ -402,6 +406,9 @@ mod tests {
         for sub in command.get_subcommands().filter(|sub| sub.get_name() != "help") {
             check(sub, &path);
         }
+        let has_flag =
+            |name: &str| command.get_arguments().any(|flag| flag.get_long() == Some(name));
+        assert!(has_flag("json") || !has_flag("output"), "{path} lacks --json");
         if command.has_subcommands() {
             return;
         }
@@ -409,6 +416,20 @@ mod tests {
         assert!(said.contains("Example:\n  stockraft "), "{path} shows no example");
         for argument in command.get_arguments().filter(|argument| !argument.is_hide_set()) {
             assert!(argument.get_help().is_some(), "{path} {} is not explained", argument.get_id());
+        }
+    }
+
+    // Users guess these verbs, and clap suggests `channel shadow` for an unknown `channel show`.
+    #[test]
+    fn every_group_has_show_and_list() {
+        let root = command();
+        // `cert` only writes files.
+        let groups =
+            root.get_subcommands().filter(|sub| sub.has_subcommands() && sub.get_name() != "cert");
+        for group in groups {
+            for verb in ["show", "list"] {
+                assert!(group.find_subcommand(verb).is_some(), "{} lacks {verb}", group.get_name());
+            }
         }
     }
 

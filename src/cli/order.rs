@@ -186,7 +186,7 @@ async fn close(
     for number in numbers {
         match fetch(target, calls::close_order(channel, number, closing)).await {
             Ok(order) => items.push(order),
-            Err(CommandError::Operation(reason)) => {
+            Err(CommandError::Operation(reason) | CommandError::Request { reason, .. }) => {
                 rejections.push(format!("{}: {reason}", cell(number)));
             }
             Err(usage) => return Err(usage),

@@ -6,7 +6,7 @@ use indicatif::ProgressBar;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{NodeAddress, Output};
+use super::{CommandError, NodeAddress, Output};
 use base::terminal::{print_error, print_line, steers};
 
 /// Rows of cells. An empty row ends a table, and the next table has its own column widths.
@@ -63,10 +63,26 @@ pub(super) fn show<T: Serialize>(
     response: &T,
     rows: impl FnOnce(&T) -> Rows,
 ) {
-    match target.output {
+    match target.output() {
         Output::Json => print_json(serde_json::to_value(response)),
         Output::Table => print_rows(&rows(response)),
     }
+}
+
+/// Prints an item that was looked up in a list, or fails as the API does for an unknown name.
+pub(super) fn show_found<T: Serialize>(
+    target: &NodeAddress,
+    description: &str,
+    item: Option<&T>,
+    rows: impl FnOnce(&[T]) -> Rows,
+) -> Result<(), CommandError> {
+    let item = item.ok_or_else(|| {
+        let reason = format!("there is no {description}");
+        let problem = Box::new(serde_json::json!({ "type": "not_found", "detail": reason }));
+        CommandError::Request { reason, problem }
+    })?;
+    show(target, item, |item| rows(std::slice::from_ref(item)));
+    Ok(())
 }
 
 fn print_json(response: serde_json::Result<Value>) {
@@ -89,7 +105,7 @@ pub(super) struct LongList {
 
 impl LongList {
     pub(super) const fn new(target: &NodeAddress, header: Rows) -> Self {
-        Self { output: target.output, rows: header, last: None }
+        Self { output: target.output(), rows: header, last: None }
     }
 
     pub(super) fn add<T: Serialize>(&mut self, items: &[T], rows: impl Fn(&[T]) -> Rows) {

@@ -21,7 +21,16 @@ const REDRIVE: Duration = Duration::from_secs(600);
 pub(super) enum QueueCommand {
     /// Lists the topics and their depth.
     #[command(after_help = "Example:\n  stockraft queue topics")]
+    #[command(visible_alias = "list")]
     Topics {
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Shows the depth of one topic.
+    #[command(after_help = "Example:\n  stockraft queue show orders.created")]
+    Show {
+        /// The topic.
+        topic: String,
         #[command(flatten)]
         target: NodeAddress,
     },
@@ -148,6 +157,9 @@ pub(super) async fn run(command: QueueCommand) -> Result<(), CommandError> {
             let all = fetch_all(&target, calls::list_topics()).await?;
             show(&target, &all, |all| topics(&all.items));
         }
+        QueueCommand::Show { topic, target } => {
+            show_topic(&target, calls::get_topic(&topic)).await?;
+        }
         QueueCommand::Peek { topic, filter, limit, target } => {
             let call = calls::list_messages(&topic).query(&MessageFilters::from(filter));
             let stored = fetch_at_most(&target, call, limit).await?;
@@ -184,16 +196,16 @@ pub(super) async fn run(command: QueueCommand) -> Result<(), CommandError> {
             });
         }
         QueueCommand::Pause { topic, key, target } => {
-            hold(&target, calls::pause_topic(&topic, Some(&PauseRequest { key }))).await?;
+            show_topic(&target, calls::pause_topic(&topic, Some(&PauseRequest { key }))).await?;
         }
         QueueCommand::Resume { topic, key, target } => {
-            hold(&target, calls::resume_topic(&topic, Some(&PauseRequest { key }))).await?;
+            show_topic(&target, calls::resume_topic(&topic, Some(&PauseRequest { key }))).await?;
         }
     }
     Ok(())
 }
 
-async fn hold(target: &NodeAddress, call: ApiCall<TopicDetails>) -> Result<(), CommandError> {
+async fn show_topic(target: &NodeAddress, call: ApiCall<TopicDetails>) -> Result<(), CommandError> {
     show(target, &fetch(target, call).await?, |topic| topics(std::slice::from_ref(topic)));
     Ok(())
 }

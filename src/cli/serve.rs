@@ -3,6 +3,8 @@
 use std::io::IsTerminal as _;
 use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
 
 use clap::Args;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -20,6 +22,10 @@ pub(super) const NEWCOMER_CONFIG: &str = "config.toml";
 pub(super) const ADOPTED_CONFIG: &str = "config.toml.adopted";
 /// Its timing, which suits no network.
 pub(super) const NEWCOMER_TIMING: &str = "heartbeat = \"100ms\"\nelection = \"300ms\"\n";
+/// The time between two checks of a starting node.
+const READY_INTERVAL: Duration = Duration::from_millis(50);
+/// The time after which a node logs why it is not ready.
+const READY_PATIENCE: Duration = Duration::from_secs(10);
 
 /// The ports of a node without `--config`. Its first start writes them into its config.
 #[derive(Args, Clone, Copy, Default)]
@@ -70,7 +76,9 @@ pub(super) async fn run(
     config.listen = ports.applied_to(config.listen);
     // A node that has lost its log must not begin an empty ledger, or a second cluster.
     let dir = &config.node.data_dir;
-    if newcomer && FirstStart::is_due(dir) {
+    let is_first_start = newcomer && FirstStart::is_due(dir);
+    let greeting = is_first_start.then(|| welcome(&config, &path)).flatten();
+    if is_first_start {
         let recorded =
             cluster::durable::create_dir(dir).and_then(|()| FirstStart::Found.record(dir));
         recorded.map_err(|error| CommandError::Operation(format!("{}: {error}", dir.display())))?;
@@ -90,13 +98,35 @@ pub(super) async fn run(
     tracing::info!(id = member.id, region = member.region, public = %node.public,
         admin = %node.admin, peer = member.peer, "listening");
     let running = node.parts();
+    let announcement = base::task::spawn(announce(node.parts(), greeting));
     let stop = async {
         tokio::select! {
             () = reload_on_hangup(hangups, &path, &running) => {}
             () = stdin_closed(), if stop_with_stdin => {}
         }
     };
-    Box::pin(node.run(stop)).await.map_err(CommandError::Operation)
+    let outcome = Box::pin(node.run(stop)).await;
+    announcement.abort();
+    outcome.map_err(CommandError::Operation)
+}
+
+/// Waits until the node takes webhooks and writes, and then says so.
+async fn announce(parts: Arc<NodeParts>, greeting: Option<String>) {
+    if tokio::time::timeout(READY_PATIENCE, until_ready(&parts)).await.is_err() {
+        let reasons = parts.unready_reasons().join("; ");
+        tracing::info!(why = reasons, "not ready yet");
+        until_ready(&parts).await;
+    }
+    tracing::info!("ready");
+    if let Some(text) = greeting {
+        print_line(&text);
+    }
+}
+
+async fn until_ready(parts: &NodeParts) {
+    while !parts.unready_reasons().is_empty() {
+        tokio::time::sleep(READY_INTERVAL).await;
+    }
 }
 
 async fn stdin_closed() {
@@ -158,9 +188,20 @@ fn newcomer_config(ports: Ports) -> std::io::Result<PathBuf> {
     );
     std::fs::create_dir_all(dir)?;
     cluster::durable::write_private(&path, text.as_bytes())?;
-    let address =
-        ports.admin.map(|_| format!("export STOCKRAFT_NODE=http://{admin}\n")).unwrap_or_default();
-    print_line(&format!(
+    Ok(path)
+}
+
+/// The secrets and addresses in a config that [`newcomer_config`] wrote.
+fn welcome(config: &Config, path: &Path) -> Option<String> {
+    let token = config.admin.tokens.first()?.secret.expose();
+    let secret = config.channels.first()?.secrets.first()?.expose();
+    let (public, admin) = (config.listen.public, config.listen.admin);
+    let address = if admin == Listen::default().admin {
+        String::new()
+    } else {
+        format!("export STOCKRAFT_NODE=http://{admin}\n")
+    };
+    Some(format!(
         "A cluster of one, on loopback. This is printed once; {} keeps it.\n\n\
          export STOCKRAFT_TOKEN={token}\n\
          export STOCKRAFT_DEMO_SECRET={secret}\n{address}\n\
@@ -168,6 +209,5 @@ fn newcomer_config(ports: Ports) -> std::io::Result<PathBuf> {
          console    http://{admin}/console/\n\n\
          To connect a shop: stockraft channel connect NAME\n",
         path.display()
-    ));
-    Ok(path)
+    ))
 }

@@ -3,11 +3,11 @@
 use clap::{Args, Subcommand};
 
 use super::ask::fetch;
-use super::output::{line, show, table};
+use super::output::{Rows, line, show, show_found, table};
 use super::{CommandError, NodeAddress};
 use client::calls;
 use connectors::settings::named_text;
-use model::settings::SettingEdit;
+use model::settings::{SettingDetails, SettingEdit};
 
 #[derive(Args)]
 pub(super) struct SettingArgs {
@@ -22,6 +22,12 @@ enum SettingCommand {
     /// Lists the settings of the cluster and of the node's config file, without secrets.
     #[command(after_help = "Example:\n  stockraft setting list")]
     List,
+    /// Shows one setting, without secrets.
+    #[command(after_help = "Example:\n  stockraft setting show mail")]
+    Show {
+        /// The setting.
+        name: String,
+    },
     /// Creates or changes a setting. For a new token or endpoint, it prints the secret.
     #[command(after_help = "Example:\n  stockraft setting set token.scanner scopes=read,stock")]
     Set {
@@ -50,11 +56,20 @@ fn pair(text: &str) -> Result<(String, String), String> {
     Ok((key.into(), named_text(value).unwrap_or_else(|| Ok(value.into()))?))
 }
 
+fn rows(settings: &[SettingDetails]) -> Rows {
+    table!(settings, [name, in_file, secrets, fault, values])
+}
+
 pub(super) async fn run(SettingArgs { command, target }: SettingArgs) -> Result<(), CommandError> {
     match command {
         SettingCommand::List => {
             let all = fetch(&target, calls::list_settings()).await?;
-            show(&target, &all, |all| table!(&all.items, [name, in_file, secrets, fault, values]));
+            show(&target, &all, |all| rows(&all.items));
+        }
+        SettingCommand::Show { name } => {
+            let all = fetch(&target, calls::list_settings()).await?;
+            let setting = all.items.iter().find(|setting| setting.name == name);
+            show_found(&target, &format!("setting {name:?}"), setting, rows)?;
         }
         SettingCommand::Set { name, values } => {
             let edit = SettingEdit { values: values.into_iter().collect() };

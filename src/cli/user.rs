@@ -3,11 +3,11 @@
 use clap::{Args, Subcommand};
 
 use super::ask::{client, fetch};
-use super::output::{line, show, table};
+use super::output::{Rows, line, show, show_found, table};
 use super::{CommandError, NodeAddress, one_of};
 use client::{ApiCall, calls};
 use model::OpenEnum;
-use model::access::{NewUser, UserEdit, UserInvitation, UserRole};
+use model::access::{NewUser, UserDetails, UserEdit, UserInvitation, UserRole};
 
 #[derive(Args)]
 pub(super) struct UserArgs {
@@ -22,6 +22,12 @@ enum UserCommand {
     /// Lists the users and their roles.
     #[command(after_help = "Example:\n  stockraft user list")]
     List,
+    /// Shows a user's role and last sign-in.
+    #[command(after_help = "Example:\n  stockraft user show NAME")]
+    Show {
+        /// The user's name.
+        name: String,
+    },
     /// Adds a user, and prints the link with which they set their password.
     #[command(after_help = "Example:\n  stockraft user invite NAME --role warehouse")]
     Invite(NameAndRole),
@@ -54,6 +60,12 @@ struct NameAndRole {
 pub(super) async fn run(UserArgs { command, target }: UserArgs) -> Result<(), CommandError> {
     let change = match command {
         UserCommand::List => None,
+        UserCommand::Show { name } => {
+            let all = fetch(&target, calls::list_users()).await?;
+            let user =
+                all.items.iter().find(|user| user.name.to_lowercase() == name.to_lowercase());
+            return show_found(&target, &format!("user {name:?}"), user, rows);
+        }
         UserCommand::Invite(NameAndRole { name, role }) => {
             return invite(&target, calls::invite_user(&NewUser { name, role })).await;
         }
@@ -69,8 +81,12 @@ pub(super) async fn run(UserArgs { command, target }: UserArgs) -> Result<(), Co
         fetch(&target, call).await?;
     }
     let all = fetch(&target, calls::list_users()).await?;
-    show(&target, &all, |all| table!(&all.items, [role, signed_in_at, invited_until, name]));
+    show(&target, &all, |all| rows(&all.items));
     Ok(())
+}
+
+fn rows(users: &[UserDetails]) -> Rows {
+    table!(users, [role, signed_in_at, invited_until, name])
 }
 
 async fn invite(target: &NodeAddress, call: ApiCall<UserInvitation>) -> Result<(), CommandError> {

@@ -68,6 +68,8 @@ pub enum ClientError {
         detail: String,
         /// When to ask again, if the node says so.
         retry_after: Option<Duration>,
+        /// The problem document, or null if the response is not JSON.
+        problem: Box<Value>,
     },
     /// The request succeeded, and the answer is not what this release expects.
     #[error(
@@ -109,6 +111,12 @@ impl ApiClient {
     async fn choose(&self) -> Result<(), ClientError> {
         let none = |reason| ClientError::Unreachable { node: self.nodes.urls.join(", "), reason };
         self.nodes.choose(&self.http).await.map_err(none)
+    }
+
+    /// Returns true if the node is ready and reaches a leader. This needs no scope.
+    pub async fn is_ready(&self) -> Result<bool, ClientError> {
+        let response = self.in_time(self.send(Method::GET, "/readyz?leader", None)).await?;
+        Ok(response.status().is_success())
     }
 
     /// Extends the timeout of answers by `longer`.
@@ -202,7 +210,13 @@ impl ApiClient {
         }
         let detail = reply["detail"].as_str().unwrap_or_default().to_string();
         let retry_after = retry_after.map(Duration::from_millis);
-        Err(ClientError::Refused { node: self.node(), status, detail, retry_after })
+        Err(ClientError::Refused {
+            node: self.node(),
+            status,
+            detail,
+            retry_after,
+            problem: Box::new(reply),
+        })
     }
 
     /// Requests a large answer, which is then read in pieces.

@@ -145,6 +145,12 @@ impl NodeParts {
         Arc::new(parts)
     }
 
+    /// The reasons why this node cannot take webhooks and writes now.
+    #[must_use]
+    pub fn unready_reasons(&self) -> Vec<String> {
+        self.admin.unready_reasons()
+    }
+
     /// How long the node continues after a signal to stop, while `/readyz` answers 503.
     pub(super) fn stop_delay(&self) -> Duration {
         self.webhooks.borrow().config.ready.stop_delay.duration()

@@ -128,7 +128,7 @@ export class Node {
     node.options = ["--public-port", open, "--admin-port", admin, "--peer-port", peer];
     await node.restart();
     node.ownerLink = await eventually(() => node.process.output.match(/http:\S+invitation=\S+(?=\n)/)[0]);
-    node.token = node.process.output.match(/STOCKRAFT_TOKEN=(\w+)/)[1];
+    node.token = await eventually(() => node.process.output.match(/STOCKRAFT_TOKEN=(\w+)\n/)[1]);
     return node;
   }
 

@@ -78,6 +78,14 @@ pub(crate) enum ObstacleCause {
     Stopping,
 }
 
+impl AdminApi {
+    /// The reasons why this node cannot take webhooks and writes now.
+    #[must_use]
+    pub fn unready_reasons(&self) -> Vec<String> {
+        not_ready(self, true)
+    }
+}
+
 /// The reasons why this node is not ready, in words.
 pub(crate) fn not_ready(admin: &AdminApi, needs_leader: bool) -> Vec<String> {
     obstacles(admin, needs_leader).into_iter().map(|obstacle| obstacle.reason).collect()

@@ -4,9 +4,9 @@ use clap::{Args, Subcommand};
 
 use crate::cli::ask::{fetch, fetch_all};
 use crate::cli::import::change::Consent;
-use crate::cli::output::{Rows, cell, print_warning, show, table};
+use crate::cli::output::{Rows, cell, print_warning, show, show_found, table};
 use crate::cli::{CommandError, NodeAddress};
-use client::calls;
+use client::{ApiResponse, calls};
 use model::channels::{DriftDetails, DriftFilter, DriftsDecision};
 
 #[derive(Subcommand)]
@@ -14,6 +14,14 @@ pub(crate) enum DriftCommand {
     /// Lists unexplained differences between channels and the ledger that need a decision.
     #[command(after_help = "Example:\n  stockraft drift list")]
     List {
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Shows one drift.
+    #[command(after_help = "Example:\n  stockraft drift show 17")]
+    Show {
+        /// The id of the drift.
+        id: String,
         #[command(flatten)]
         target: NodeAddress,
     },
@@ -50,24 +58,13 @@ pub(crate) async fn run(command: DriftCommand) -> Result<(), CommandError> {
     let (args, accept) = match command {
         DriftCommand::List { target } => {
             let drifts = fetch_all(&target, calls::list_drifts()).await?;
-            show(&target, &drifts, |drifts| {
-                let mut rows = table!(&drifts.items, [id, channel, sku, units, since]);
-                let locations: Vec<String> =
-                    drifts.items.iter().map(|response| location(response)).collect();
-                let has_cause = drifts.items.iter().any(|drift| drift.cause.is_some());
-                if has_cause || locations.iter().any(|at| Some(at) != locations.first()) {
-                    add_column(&mut rows, "location", locations.into_iter());
-                }
-                if has_cause {
-                    add_column(
-                        &mut rows,
-                        "cause",
-                        drifts.items.iter().map(|response| cell(&response.cause)),
-                    );
-                }
-                rows
-            });
+            show(&target, &drifts, |drifts| drift_rows(&drifts.items));
             return Ok(());
+        }
+        DriftCommand::Show { id, target } => {
+            let drifts = fetch_all(&target, calls::list_drifts()).await?;
+            let drift = drifts.items.iter().find(|drift| drift.id == id);
+            return show_found(&target, &format!("drift {id:?}"), drift, drift_rows);
         }
         DriftCommand::Accept(args) => (args, true),
         DriftCommand::Reject(args) => (args, false),
@@ -78,6 +75,19 @@ pub(crate) async fn run(command: DriftCommand) -> Result<(), CommandError> {
     show(&args.target, &decided, |decided| table!([decided], [id, status]));
     print_warning(decided.warning.as_deref());
     Ok(())
+}
+
+fn drift_rows(drifts: &[ApiResponse<DriftDetails>]) -> Rows {
+    let mut rows = table!(drifts, [id, channel, sku, units, since]);
+    let locations: Vec<String> = drifts.iter().map(|response| location(response)).collect();
+    let has_cause = drifts.iter().any(|drift| drift.cause.is_some());
+    if has_cause || locations.iter().any(|at| Some(at) != locations.first()) {
+        add_column(&mut rows, "location", locations.into_iter());
+    }
+    if has_cause {
+        add_column(&mut rows, "cause", drifts.iter().map(|response| cell(&response.cause)));
+    }
+    rows
 }
 
 fn location(drift: &DriftDetails) -> String {

@@ -54,6 +54,7 @@ pub(super) enum ChannelCommand {
     },
     /// Shows a channel's owner node, pending listings and rejected pushes.
     #[command(after_help = "Example:\n  stockraft channel status shopify-eu")]
+    #[command(visible_alias = "show")]
     Status {
         /// The channel.
         channel: String,

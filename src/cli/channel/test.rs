@@ -67,7 +67,7 @@ async fn follow(
             let is_shown = is_reached || step.outcome == TestOutcome::Failed;
             // The question or the last line says why nothing was lowered.
             let is_shown = is_shown && (request.lower || step.step != TestStage::Lower);
-            if is_shown && target.output == Output::Table {
+            if is_shown && target.output() == Output::Table {
                 print_error(&words(step));
             }
             said = index + 1;

@@ -4,6 +4,7 @@ pub(crate) mod backup;
 pub(crate) mod cert;
 pub(crate) mod check;
 pub(crate) mod doctor;
+mod init;
 pub(crate) mod key;
 mod members;
 mod rotation;
@@ -21,8 +22,8 @@ use super::{CommandError, NodeAddress};
 use crate::cli::cluster::backup::BackupSource;
 use client::{ApiResponse, calls};
 use model::cluster::{
-    Activation, AddressChange, ClusterStatus, Confirmation, Founding, LeadershipTransfer,
-    MemberSpec, MemberView, Recovery, VerifyQuery,
+    Activation, AddressChange, ClusterStatus, Confirmation, LeadershipTransfer, MemberSpec,
+    MemberView, Recovery, VerifyQuery,
 };
 
 /// How long the last node may take to see that the others are gone, and to lead.
@@ -34,11 +35,12 @@ const LEADER_RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) enum ClusterCommand {
     /// Shows a node's view of the cluster, with its certificates and each member's last reported version.
     #[command(after_help = "Example:\n  stockraft cluster status --output json")]
+    #[command(visible_aliases = ["show", "list"])]
     Status {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Bootstraps a cluster from this node and any given members.
+    /// Bootstraps a cluster from this node and any given members, and waits until they are ready.
     #[command(
         after_help = "Example:\n  stockraft cluster init --member 2,us,127.0.0.1:8092,127.0.0.1:8091"
     )]
@@ -282,10 +284,7 @@ pub(super) async fn run(command: ClusterCommand) -> Result<(), CommandError> {
             return members::invite(&target, valid_for).await;
         }
         ClusterCommand::Recover { target, .. } => return recover(&target).await,
-        ClusterCommand::Init { members, target } => {
-            one_node(&target)?;
-            (target, calls::init_cluster(&Founding { members }))
-        }
+        ClusterCommand::Init { members, target } => return init::run(&target, members).await,
         ClusterCommand::Join { member, target } => return members::add(&target, &member).await,
         ClusterCommand::Activate { original_destroyed, target } => {
             let call = calls::activate_cluster().query(&Activation { original_destroyed });

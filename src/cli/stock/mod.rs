@@ -33,6 +33,7 @@ use model::stock::{
 pub(super) enum StockCommand {
     /// Shows the stock levels of one SKU.
     #[command(after_help = "Example:\n  stockraft stock get MUG-01 --at 2026-11-20T10:00:00+01:00")]
+    #[command(visible_alias = "show")]
     Get {
         /// The SKU.
         sku: String,
@@ -445,6 +446,8 @@ async fn record(target: &NodeAddress, movement: MovementInput) -> Result<(), Com
         warn_of_unknown_location(target, location).await;
     }
     let (id, sku) = (movement.id.clone(), movement.sku.clone());
+    let is_new =
+        movement.kind == MovementType::Receipt && Box::pin(sku::is_unknown(target, &sku)).await;
     let request = MovementsRequest { movements: vec![movement], atomic: false };
     let response = send_checked(target, calls::book_movements(&request)).await?;
     let Some(MovementResult { outcome, why, open_orders, warning, .. }) = response.results.first()
@@ -457,6 +460,9 @@ async fn record(target: &NodeAddress, movement: MovementInput) -> Result<(), Com
         [vec![], vec![super::order::counted(&sku, open)], vec![super::order::COUNTED_ADVICE.into()]]
     });
     show(target, &response, |_| std::iter::once(vec![cell(outcome), id]).chain(orders).collect());
+    if is_new && *outcome == MovementStatus::Applied {
+        sku::print_created(&sku);
+    }
     if let Some(warning) = warning {
         print_error(&cell(warning));
     }

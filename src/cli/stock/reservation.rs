@@ -37,6 +37,7 @@ pub(crate) enum ReservationCommand {
     },
     /// Shows one reservation.
     #[command(after_help = "Example:\n  stockraft reservation get 0f8e4c1a-…")]
+    #[command(visible_alias = "show")]
     Get {
         /// Its id.
         id: String,

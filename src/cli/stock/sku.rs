@@ -1,17 +1,22 @@
 //! `stockraft sku …` and `stockraft kit …`
 
 use clap::{ArgGroup, Args, Subcommand};
+use hyper::StatusCode;
 
-use crate::cli::ask::{fetch, show_all};
+use crate::cli::ask::{client, fetch, show_all};
 use crate::cli::import::{self, SkuFile};
-use crate::cli::output::{Rows, cell, headings, show};
+use crate::cli::output::{Rows, cell, headings, show, show_found};
 use crate::cli::{CommandError, NodeAddress};
-use client::{ApiResponse, calls};
+use base::terminal::print_error;
+use client::{ApiResponse, ClientError, calls};
 use model::mapping::{Component, KitDetails, MergeRequest, RenameRequest, SkuDefinition};
-use model::stock::StockDetails;
+use model::stock::{Consistency, StockDetails, StockQuery};
 
 #[derive(Subcommand)]
 pub(crate) enum SkuCommand {
+    /// Lists SKUs, like `stock list`.
+    #[command(after_help = "Example:\n  stockraft sku list --search 'blue mug'")]
+    List(super::StockFilterArgs),
     /// Shows the name, the barcode, the picture and the former names of a SKU.
     #[command(after_help = "Example:\n  stockraft sku show MUG-01")]
     Show(OneSku),
@@ -57,6 +62,9 @@ pub(crate) enum KitCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
+    /// Shows the components of one bundle.
+    #[command(after_help = "Example:\n  stockraft kit show TEA-SET")]
+    Show(OneSku),
     /// Sets all components of a bundle, and creates its SKU if it is new. Earlier sales keep their original components.
     #[command(after_help = "Example:\n  stockraft kit set TEA-SET MUG-01=2 POT")]
     Set {
@@ -105,12 +113,37 @@ pub(crate) struct SkuChanges {
     stock: bool,
 }
 
+/// Returns true if the cluster is known to lack a SKU.
+pub(super) async fn is_unknown(target: &NodeAddress, sku: &str) -> bool {
+    let Ok(api) = client(target) else { return false };
+    // The replica may lag, so the leader confirms a miss.
+    let confirmed = StockQuery { consistency: Consistency::Linearizable, ..StockQuery::default() };
+    for query in [StockQuery::default(), confirmed] {
+        let call = calls::get_stock(sku).query(&query);
+        let response = api.fetch_json(&call).await;
+        if !matches!(response, Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. })) {
+            return false;
+        }
+    }
+    true
+}
+
+/// Reports a new SKU, because its name may be a typing error.
+pub(super) fn print_created(sku: &str) {
+    print_error(&format!("created the SKU {sku:?}"));
+}
+
 impl OneSku {
     async fn put(
         &self,
         requested: &SkuDefinition,
     ) -> Result<ApiResponse<SkuDefinition>, CommandError> {
-        fetch(&self.target, calls::put_sku(&self.sku, requested)).await
+        let is_new = is_unknown(&self.target, &self.sku).await;
+        let response = fetch(&self.target, calls::put_sku(&self.sku, requested)).await?;
+        if is_new {
+            print_created(&self.sku);
+        }
+        Ok(response)
     }
 
     /// Sets the components, and shows them.
@@ -128,6 +161,7 @@ pub(crate) async fn run(command: SkuCommand) -> Result<(), CommandError> {
     let get = |sku: &OneSku| calls::get_stock(&sku.sku);
     let (call, one_sku) = match command {
         SkuCommand::Import(file) => return import::skus(calls::import_skus(), file).await,
+        SkuCommand::List(args) => return super::list(args).await,
         SkuCommand::Show(sku) => (get(&sku), sku),
         SkuCommand::Set(SkuChanges { of, name, barcode, picture, no_stock, stock }) => {
             let no_stock = (no_stock || stock).then_some(no_stock);
@@ -172,6 +206,16 @@ pub(crate) async fn run_kit(command: KitCommand) -> Result<(), CommandError> {
                 )
             };
             show_all(&target, calls::list_kits(), rows).await
+        }
+        KitCommand::Show(OneSku { sku, target }) => {
+            let definition = fetch(&target, calls::get_sku(&sku)).await?.into_inner();
+            let components = definition.components.filter(|components| !components.is_empty());
+            let bundle = components.map(|components| KitDetails { kit: sku.clone(), components });
+            show_found(&target, &format!("bundle {sku:?}"), bundle.as_ref(), |bundles| {
+                kit_rows(
+                    bundles.iter().map(|found| (found.kit.as_str(), found.components.as_slice())),
+                )
+            })
         }
         KitCommand::Set { kit, components } => {
             let component = |text: &String| {

@@ -12,7 +12,7 @@ fn sentence(help: Option<&StyledStr>) -> String {
 
 fn is_common(argument: &Arg) -> bool {
     argument.is_global_set()
-        && matches!(argument.get_long(), Some("node" | "ca" | "token" | "output"))
+        && matches!(argument.get_long(), Some("node" | "ca" | "token" | "output" | "json"))
 }
 
 fn subcommands(command: &Command) -> Vec<&Command> {
@@ -55,6 +55,10 @@ fn add_command(page: &mut Page, command: &Command, parents: &[&str]) {
     let words = [parents, &[command.get_name()]].concat();
     page.add(format!("#{} {}", "#".repeat(words.len()), words.join(" ")));
     page.add(sentence(command.get_long_about().or(command.get_about())));
+    let aliases = code_list(command.get_visible_aliases());
+    if !aliases.is_empty() {
+        page.add(format!("Also available as {aliases}."));
+    }
     if !command.is_subcommand_required_set() {
         let example = command.get_after_help().map(ToString::to_string).unwrap_or_default();
         page.code("text", &format!("{}\n\n{example}", command.clone().render_usage()));

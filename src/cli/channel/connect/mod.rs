@@ -204,7 +204,7 @@ pub(crate) async fn run(args: ConnectArgs) -> Result<(), CommandError> {
         }
     }
     let details = args.connected().await?;
-    if args.target.output == Output::Table {
+    if args.target.output() == Output::Table {
         print_error("");
     }
     show(&args.target, &details, |details| {

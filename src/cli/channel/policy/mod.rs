@@ -29,6 +29,7 @@ pub(crate) enum PolicyCommand {
     },
     /// Prints the allocation policies as JSON.
     #[command(after_help = "Example:\n  stockraft policy get > policies.json")]
+    #[command(visible_alias = "show")]
     Get {
         #[command(flatten)]
         target: NodeAddress,

@@ -1,0 +1,69 @@
+//! The errors of commands: their exit codes, and their output as text or JSON.
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use serde_json::{Value, json};
+
+use super::{Output, logging};
+use base::terminal::print_error;
+use client::ClientError;
+
+/// The reason why a command failed.
+pub(super) enum CommandError {
+    /// The operation failed: exit code 1.
+    Operation(String),
+    /// A request failed, with a problem document: exit code 1.
+    Request { reason: String, problem: Box<Value> },
+    /// The usage was wrong: exit code 2.
+    Usage(String),
+}
+
+impl From<ClientError> for CommandError {
+    fn from(error: ClientError) -> Self {
+        let reason = error.to_string();
+        match error {
+            ClientError::Setup(_) => Self::Usage(reason),
+            ClientError::Refused { problem, .. } if problem.get("type").is_some() => {
+                Self::Request { reason, problem }
+            }
+            ClientError::Unreachable { .. } => {
+                let problem = Box::new(json!({ "type": "unreachable", "detail": reason }));
+                Self::Request { reason, problem }
+            }
+            ClientError::Refused { .. } | ClientError::Unreadable { .. } => Self::Operation(reason),
+        }
+    }
+}
+
+impl CommandError {
+    /// Prints the error to standard error, and returns the exit code.
+    pub(super) fn report(self, output: Output) -> ExitCode {
+        let (code, problem, text) = match self {
+            Self::Operation(reason) => {
+                (1, json!({ "type": "failed", "detail": reason }), format!("stockraft: {reason}"))
+            }
+            Self::Request { reason, problem } => (1, *problem, format!("stockraft: {reason}")),
+            Self::Usage(reason) => (2, json!({ "type": "usage", "detail": reason }), reason),
+        };
+        match output {
+            Output::Json => print_error(&problem.to_string()),
+            Output::Table => logging::last_words(&text),
+        }
+        ExitCode::from(code)
+    }
+}
+
+/// The format of errors. It comes from the raw arguments, because clap returns none of an invalid command line.
+pub(super) fn requested_output(arguments: impl Iterator<Item = OsString>) -> Output {
+    let mut follows_flag = false;
+    for argument in arguments {
+        match argument.to_str() {
+            Some("--") => break,
+            Some("--json" | "--output=json" | "-o=json" | "-ojson") => return Output::Json,
+            Some("json") if follows_flag => return Output::Json,
+            other => follows_flag = matches!(other, Some("--output" | "-o")),
+        }
+    }
+    Output::Table
+}
