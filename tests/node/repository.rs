@@ -179,7 +179,7 @@ fn pages_in(folder: &Path) -> Vec<PathBuf> {
 }
 
 /// The Markdown files of a folder, at any depth.
-fn pages_below(folder: &Path) -> Vec<PathBuf> {
+pub(crate) fn pages_below(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let deeper = entries.filter(|path| path.is_dir()).flat_map(|path| pages_below(&path));
     deeper.chain(pages_in(folder)).collect()

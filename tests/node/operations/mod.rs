@@ -1,9 +1,11 @@
 //! Installation, configuration, monitoring, and the commands in the manual.
 
 mod clients;
+mod commands;
 mod conditions;
 mod config;
 mod demo;
+mod examples;
 mod monitoring;
 mod outgoing;
 mod package;
