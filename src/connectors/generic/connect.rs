@@ -9,16 +9,17 @@ use super::{AdapterOrders, new_id, read, rejection};
 use crate::api::ApiError;
 use crate::connect::{Examination, Examined, KeyNeed, KindGuide, PromptedKey};
 use crate::generic::KIND;
-use crate::settings::CallLimits;
+use crate::settings::{CallLimits, ChannelConfig};
 
 pub(crate) const GUIDE: KindGuide = KindGuide {
     steps: &[
         "Run an adapter for the shop: docs/channels/generic.md has the protocol and an example.",
         "Make a secret, with: echo \"whsec_$(openssl rand -base64 32)\"",
         "Give the same secret to the adapter and here.",
+        "A system that only sends events needs no adapter: leave the URL empty.",
     ],
     keys: &[
-        PromptedKey { key: "api.base_url", label: "URL of the adapter", need: KeyNeed::Needed },
+        PromptedKey { key: "api.base_url", label: "URL of the adapter", need: KeyNeed::Optional },
         PromptedKey { key: "secret", label: "Secret of the adapter", need: KeyNeed::Needed },
     ],
     rate: CallLimits { per_second: 2.0, burst: 40, per_day: 0 },
@@ -42,6 +43,9 @@ pub(crate) async fn examine(request: Examined<'_>) -> Examination {
     }
     // A slash at the end stays: for many servers it names another page.
     let url = request.settings.get("api.base_url").unwrap_or_default().trim();
+    if url.is_empty() {
+        return examine_sender(request);
+    }
     exam.found
         .set("api.base_url", format!("{}{url}", if url.contains("://") { "" } else { "https://" }));
     let Some(channel) = exam.channel(request.name, KIND, request.settings) else {
@@ -59,10 +63,24 @@ pub(crate) async fn examine(request: Examined<'_>) -> Examination {
     if let Err(error) = try_optional(&mut exam, &shop).await {
         exam.failed("asking the adapter for its changes and its catalogue", &error, SAME_SECRET);
     }
-    let address = channel.webhook_address();
-    let address = address.unwrap_or_else(|| format!("/webhooks/{} of a node", request.name));
-    exam.good(format!("the adapter must send its webhooks to {address}"));
+    exam.good(format!("the adapter must send its webhooks to {}", webhook_address(&channel)));
     exam
+}
+
+/// Checks the settings of a system that only sends events.
+fn examine_sender(request: Examined<'_>) -> Examination {
+    // It has no address, so only its name tells it from other senders.
+    let account = Some(format!("sender {}", request.name));
+    let mut exam = Examination { account, ..Examination::default() };
+    if let Some(channel) = exam.channel(request.name, KIND, request.settings) {
+        exam.good("it has no adapter, so it gets no quantities and is not polled");
+        exam.good(format!("it must send its events to {}", webhook_address(&channel)));
+    }
+    exam
+}
+
+fn webhook_address(channel: &ChannelConfig) -> String {
+    channel.webhook_address().unwrap_or_else(|| format!("/webhooks/{} of a node", channel.name))
 }
 
 async fn read_quantity(shop: &AdapterOrders) -> Result<(), ApiError> {

@@ -248,7 +248,7 @@ impl ChannelConfig {
         } else {
             self.webhook_url.is_some()
         };
-        self.is_connected && !is_told
+        self.is_connected && self.api.is_some() && !is_told
     }
 
     /// Returns true if quantities are pushed to a new channel. Later the cluster's definition decides.

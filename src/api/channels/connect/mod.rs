@@ -124,13 +124,16 @@ async fn put(
     let mut checks = checks(&name, requested.kind, &exam, &requested.settings)?;
     checks.extend(check_policies(&admin, &name));
     let channel = requested.take(&exam)?;
+    if channel.api.is_none() && admin.read().state().before_0_5() {
+        return Err(settings::wrong("api.base_url is needed until all nodes run release 0.5"));
+    }
     checks.extend(check_warehouses(&admin, &channel));
     let address = channel.api.as_ref().map(|api| api.base_url.as_str()).unwrap_or_default();
     check_file(&admin, &channel, address)?;
     let new = NewConnection {
         definition: requested.definition(&channel, admin.config.ingest.dedup_window.0),
         account: requested.account(&exam, address),
-        is_polled: channel.poll.every().0 > 0,
+        is_polled: channel.api.is_some() && channel.poll.every().0 > 0,
         is_secret_given: requested.is_secret_given,
         refresh_token: node::credentials::refresh_token(&requested.settings),
         settings: requested.seal(&admin)?,

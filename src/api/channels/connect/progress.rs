@@ -170,11 +170,6 @@ fn steps(
             counted(uncounted, "listing")
         ),
     };
-    let live = match (channel.definition.shadow, channel.definition.pushes) {
-        (true, _) => "in shadow mode, so nothing is sent to it".into(),
-        (false, true) => "its quantities are updated".into(),
-        (false, false) => "it is read, and gets no quantities".into(),
-    };
     vec![
         step(
             ConnectStage::Catalogue,
@@ -185,8 +180,17 @@ fn steps(
         webhooks(data, name, connection, config),
         step(ConnectStage::Quantities, reached >= Stage::Opening, quantities),
         step(ConnectStage::Opening, reached == Stage::Done, opening),
-        step(ConnectStage::Live, !channel.definition.shadow, live),
+        step(ConnectStage::Live, !channel.definition.shadow, live_detail(channel).into()),
     ]
+}
+
+const fn live_detail(channel: &Channel) -> &'static str {
+    match (channel.definition.shadow, channel.definition.pushes) {
+        (true, _) => "in shadow mode, so nothing is sent to it",
+        (false, true) => "its quantities are updated",
+        (false, false) if channel.definition.fetches => "it is read, and gets no quantities",
+        (false, false) => "its events are recorded",
+    }
 }
 
 fn webhooks(
@@ -197,6 +201,7 @@ fn webhooks(
 ) -> ConnectionStep {
     let check = data.connections.watches.get(name).and_then(|watch| watch.subscriptions.as_ref());
     let (done, detail) = match (config, check) {
+        (Some(config), _) if config.api.is_none() => (true, "it sends its own events".into()),
         (Some(config), _) if config.has_polls_only() && !connection.is_polled => (
             true,
             "no webhooks and no polls: unless you set up its webhooks yourself, no sale is recorded"
