@@ -146,6 +146,9 @@ pub struct OrderTraits {
     /// The ids of the open lines for which the shop reports no deduction from its own stock.
     #[serde(with = "formats::since_5")]
     pub undeducted: Vec<String>,
+    /// The guarantees of the image's numbers.
+    #[serde(with = "formats::since_5")]
+    pub precision: ImagePrecision,
 }
 
 impl OrderTraits {
@@ -159,6 +162,25 @@ impl OrderTraits {
     #[must_use]
     pub fn boxed(self) -> Option<Box<Self>> {
         (self != Self::default()).then(|| Box::new(self))
+    }
+}
+
+/// The guarantees of an image's numbers. By default, its shipped and returned units are only lower bounds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImagePrecision {
+    /// True if each line has all its shipped units, so that a lower number means a voided shipment.
+    pub exact_fulfilled: bool,
+    /// True if each line has all its returned units.
+    pub exact_returned: bool,
+    /// True if the channel must give each state of an order its own version.
+    pub unique_version: bool,
+}
+
+impl ImagePrecision {
+    /// The precision of an image that guarantees at most its shipped units.
+    #[must_use]
+    pub const fn of_shipments(exact_fulfilled: bool) -> Self {
+        Self { exact_fulfilled, exact_returned: false, unique_version: false }
     }
 }
 

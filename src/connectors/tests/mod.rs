@@ -18,6 +18,7 @@ mod shop_catalogues;
 mod sources;
 #[allow(dead_code, reason = "the tests in `signature/` use the rest")]
 pub(crate) mod support;
+mod voids;
 
 use std::path::Path;
 

@@ -81,7 +81,7 @@ fn store_polled(minute: u64, (quantity, shipped): (i64, i64), more: &Value) -> T
 }
 
 /// A line of `WooCommerce`, whose units the shop has taken off its stock.
-fn item(sku: &str, quantity: i64) -> Value {
+pub(super) fn item(sku: &str, quantity: i64) -> Value {
     let reduced = json!([{ "key": "_reduced_stock", "value": quantity.to_string() }]);
     let product = if sku == "MUG" { 61 } else { 62 };
     json!({ "id": 9, "product_id": product, "sku": sku, "quantity": quantity, "meta_data": reduced })
@@ -92,7 +92,7 @@ fn unreduced(quantity: i64) -> Value {
 }
 
 /// An order of `WooCommerce`. A webhook and a poll must say the same about it.
-fn woo(minute: u64, status: &str, lines: &[Value], more: &Value) -> Told {
+pub(super) fn woo(minute: u64, status: &str, lines: &[Value], more: &Value) -> Told {
     let settings = OrderSettings {
         shipped: vec!["picked-up".into()],
         cancelled: vec!["expired".into()],
@@ -124,8 +124,11 @@ pub(super) fn marketplace(minute: u64, status: &str, shipped: i64) -> Told {
 }
 
 fn webshop(minute: u64, data: &Value) -> Told {
-    let body =
-        json!({ "type": "order.updated", "timestamp": at(minute), "data": data }).to_string();
+    webshop_event("order.updated", &at(minute), data)
+}
+
+pub(super) fn webshop_event(kind: &str, time: &str, data: &Value) -> Told {
+    let body = json!({ "type": kind, "timestamp": time, "data": data }).to_string();
     let settings = generic::parser::SenderSettings::default();
     (
         "webshop",
@@ -141,7 +144,7 @@ fn webshop(minute: u64, data: &Value) -> Told {
 }
 
 /// The state after these deliveries.
-fn played(told: &[&Told]) -> State {
+pub(super) fn played(told: &[&Told]) -> State {
     let mut state = State::current();
     let kinds = [
         ("store", "shopify"),
@@ -185,7 +188,7 @@ fn played(told: &[&Told]) -> State {
 }
 
 /// The SKUs whose levels have changed, each with its units on hand and committed.
-fn levels(state: &State) -> BTreeMap<&str, (i64, i64)> {
+pub(super) fn levels(state: &State) -> BTreeMap<&str, (i64, i64)> {
     let all = state.data().stock.iter();
     let all = all.filter_map(|(sku, stock)| Some((sku.as_str(), stock.levels.get("main")?)));
     all.map(|(sku, level)| (sku, (level.on_hand, level.committed)))
@@ -193,7 +196,7 @@ fn levels(state: &State) -> BTreeMap<&str, (i64, i64)> {
         .collect()
 }
 
-fn letters(state: &State) -> Vec<&str> {
+pub(super) fn letters(state: &State) -> Vec<&str> {
     state.data().dead.entries().iter().map(|(_, letter)| letter.reason.as_str()).collect()
 }
 
@@ -210,7 +213,7 @@ pub(super) fn sequences<'a>(told: &[&'a Told]) -> Vec<Vec<&'a Told>> {
 
 /// Asserts the levels after deliveries in any order, of which the first comes once more at the end.
 #[track_caller]
-fn ends(told: &[&Told], expected: &[(&str, (i64, i64))]) {
+pub(super) fn ends(told: &[&Told], expected: &[(&str, (i64, i64))]) {
     for mut sequence in sequences(told) {
         sequence.push(sequence[0]);
         let state = played(&sequence);

@@ -34,6 +34,9 @@ pub(super) const fn template(code: ErrorCode) -> &'static str {
             "Too old: it moved before its channel was known, and every count since has it; if its time is wrong, record it by \
              hand",
         ErrorCode::OrderTooOld => "Too old: the order may have been forgotten already",
+        ErrorCode::OrderConflict =>
+            "The order {order} came in two states with one timestamp, so the higher quantities count. The shop must send its \
+             current state with a later timestamp",
         ErrorCode::OrderFinished =>
             "Too old: the order was finished, and only its number is kept; if units came back or were added, record them by \
              hand",

@@ -15,6 +15,8 @@ use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use types::order::ImagePrecision;
+
 use super::adoption::Likeness;
 use super::context::OrderContext;
 use super::numbers::Identified;
@@ -31,6 +33,18 @@ use crate::stock::booking::NewMovement;
 
 /// A line as a fact names it: its id, the listing and the SKU.
 type Named<'a> = (&'a str, Option<&'a str>, Option<&'a str>);
+
+/// An image whose lines are about to be merged.
+struct OrderImage<'a, T> {
+    order: &'a str,
+    version: u64,
+    lines: &'a [LineImage<T>],
+    traits: Option<&'a OrderTraits>,
+    precision: ImagePrecision,
+    is_before: bool,
+    /// True if its version should be unique, and was merged before. Such an image dates no shipment.
+    is_tied: bool,
+}
 
 /// The reason of a dead letter about an order whose lines are no longer known.
 const CHANGED_TOO_LATE: &str = types::errors::ErrorCode::OrderFinished.text();
@@ -71,9 +85,9 @@ impl Engine {
     /// Merges an image into its order, and settles the order.
     ///
     /// A line takes the quantity of the newest version, or the larger quantity if versions are
-    /// equal. Its fulfilled and returned units are the highest of any image. So the order of
+    /// equal. Its fulfilled and returned units fall only by a newer exact total. So the order of
     /// arrival does not matter. A complete image (`whole`) also takes out the older lines that it
-    /// omits.
+    /// omits. A second state with a version that should be unique is merged too, and reported.
     fn merge_image<T: Text>(
         &mut self,
         work: &mut Work,
@@ -98,29 +112,13 @@ impl Engine {
             .collect();
         let mut known = self.open_order(work, &place, version, &named)?;
         let version = version.max(1);
-        let (is_before, is_new) = (known.is_before(version), known.version() == 0);
+        let precision = self.precision(traits);
+        let is_conflict = known.conflicts_with(version, whole, lines, precision);
+        let is_tied = precision.unique_version && known.has_version(version, lines);
+        let (is_before, is_new) = (known.is_before(version) && !is_tied, known.version() == 0);
         let is_newest = version >= known.version();
-        let is_pending = work.is_unpaid || traits.is_some_and(|traits| traits.is_pending);
-        for image in lines {
-            let (context, id) = (OrderContext::new(cause), (order, &*image.id));
-            // The image may name another product for the line, or an earlier time for its shipments.
-            self.follow_product(work, context, (&place, &mut known), version, image);
-            let shipped = DatedUnits { at: version, units: image.fulfilled - image.returned };
-            self.backdate_shipments(work, context, id, &mut known, shipped);
-            let Some(line) = known.lines.get_mut(&*image.id) else { continue };
-            // Units that the line once had and the ledger never records, as when the cancellation arrives first.
-            let unbooked = line.unbooked(version, known.complete_version, image.quantity);
-            line.merge(version, image);
-            if traits.is_some_and(|traits| traits.is_restocked) {
-                self.record_restocked(cause.channel, line, known.complete_version);
-            }
-            if unbooked > 0 && !is_before && !is_pending {
-                let booking = context.movement(id, line, MovementKind::Adjustment, unbooked);
-                let movement = NewMovement { occurred: Some(version), ..booking };
-                let size = traits.and_then(|traits| traits.cancelled_units(&image.id));
-                self.add_unrecorded_sale(work, movement, if is_new { size } else { None });
-            }
-        }
+        let image = OrderImage { order, version, lines, traits, precision, is_before, is_tied };
+        self.merge_lines(work, OrderContext::new(cause), (&place, &mut known), &image);
         if let Some(traits) = traits {
             known.previous_number = (place.id != order).then(|| order.into());
             known.merge_traits(version, traits, lines, is_new, work.stamp.now);
@@ -137,6 +135,7 @@ impl Engine {
         }
         if is_before {
             known.was_so_before(version, whole, lines);
+            known.apply_totals_before(lines);
         }
         if is_new {
             // If the order is older than the shop's connection, the opening count may lack its units.
@@ -156,10 +155,70 @@ impl Engine {
                 self.data.reloads_mut().remove(&place);
             }
         }
-        self.settle_order(work, OrderContext::new(cause), (place, known), &changed, Some(version))?;
+        // With its stale version, a shipment would seem included in a later count, and return to sale.
+        let at =
+            if is_conflict { version.max(cause.received.min(work.stamp.now)) } else { version };
+        match self.settle_order(work, OrderContext::new(cause), (place, known), &changed, Some(at))
+        {
+            Ok(()) | Err(NotApplied::Waits) if is_conflict => {
+                return Err(NotApplied::Dead(types::errors::order_conflict(order)));
+            }
+            settled => settled?,
+        }
         // A displaced order that is still open needs a person, so it gets a dead letter.
         let lost = displaced.and_then(|place| self.record_displaced(&place, cause.letter));
         lost.map_or(Ok(()), |reason| Err(NotApplied::Dead(reason)))
+    }
+
+    /// Merges the lines of an image into those of its order.
+    fn merge_lines<T: Text>(
+        &mut self,
+        work: &mut Work,
+        context: OrderContext<'_>,
+        (place, known): (&OrderId, &mut Order),
+        reported: &OrderImage<'_, T>,
+    ) {
+        let OrderImage { order, version, lines, traits, precision, is_before, is_tied } = *reported;
+        let is_new = known.version() == 0;
+        let is_pending = work.is_unpaid || traits.is_some_and(|traits| traits.is_pending);
+        for image in lines {
+            let id = (order, &*image.id);
+            // The image may name another product for the line, or an earlier time for its shipments.
+            self.follow_product(work, context, (place, &mut *known), version, image);
+            if !is_tied {
+                let shipped = DatedUnits { at: version, units: image.fulfilled - image.returned };
+                self.backdate_shipments(work, context, id, known, shipped);
+            }
+            let Some(line) = known.lines.get_mut(&*image.id) else { continue };
+            if precision.exact_fulfilled && image.fulfilled < line.fulfilled {
+                let total = DatedUnits { at: version, units: image.fulfilled };
+                self.mark_voided_uncertain(work, line, known.places.get(&*image.id), total);
+            }
+            // Units that the line once had and the ledger never records, as when the cancellation arrives first.
+            let unbooked = line.unbooked(version, known.complete_version, image.quantity);
+            if self.before_0_5() {
+                line.merge(version, image);
+            } else {
+                line.merge_with_totals(version, image, precision, is_before);
+            }
+            if traits.is_some_and(|traits| traits.is_restocked) {
+                self.record_restocked(context.cause.channel, line, known.complete_version);
+            }
+            if unbooked > 0 && !is_before && !is_pending {
+                let booking = context.movement(id, line, MovementKind::Adjustment, unbooked);
+                let movement = NewMovement { occurred: Some(version), ..booking };
+                let size = traits.and_then(|traits| traits.cancelled_units(&image.id));
+                self.add_unrecorded_sale(work, movement, if is_new { size } else { None });
+            }
+        }
+    }
+
+    /// The precision of an image, as far as the rules in use know it.
+    fn precision(&self, traits: Option<&OrderTraits>) -> ImagePrecision {
+        if self.before_0_5() {
+            return ImagePrecision::default();
+        }
+        traits.map(|traits| traits.precision).unwrap_or_default()
     }
 
     /// The traits that an order stores.
@@ -191,7 +250,9 @@ impl Engine {
         let mut stored_order = self.open_order(work, &order_id, version, &named)?;
         let (is_before, mut full) = (stored_order.is_before(version), false);
         let context = OrderContext::new(cause);
-        for removal in lines {
+        for reported in lines {
+            let renamed = self.with_distinct_id(&stored_order, reported);
+            let removal = renamed.as_ref().unwrap_or(reported);
             // An image may have reported this shipment already, with a later time.
             let is_in_image =
                 |line: &OrderLine| line.removals.is_empty() && removal.quantity <= line.fulfilled;
@@ -221,7 +282,7 @@ impl Engine {
                 self.begin_write_off(line, removal);
                 if is_before {
                     line.early.insert(removal.id.clone());
-                } else if let Some(at) = self.location_at(work, cause.channel, &removal.id) {
+                } else if let Some(at) = self.location_at(work, cause.channel, &reported.id) {
                     let places = stored_order.places.entry(removal.line.clone()).or_default();
                     places.removed_at.entry(removal.id.clone()).or_insert(at);
                 }
@@ -236,6 +297,18 @@ impl Engine {
             }
             settled => settled,
         }
+    }
+
+    /// Renames a refund that has the id of a shipment, or the reverse. Shops number the two separately.
+    fn with_distinct_id(&self, order: &Order, removal: &RemovalLine) -> Option<RemovalLine> {
+        if self.before_0_5() {
+            return None;
+        }
+        let (known, _) = order.lines.get(&removal.line)?.removals.get(&removal.id)?;
+        let is_shipment = removal.removal == Removal::Fulfilled;
+        let kind = if is_shipment { "shipment" } else { "refund" };
+        (is_shipment != (*known == Removal::Fulfilled))
+            .then(|| RemovalLine { id: alloc::format!("{}~{kind}", removal.id), ..removal.clone() })
     }
 
     /// Marks a line whose units were refunded without a restock.

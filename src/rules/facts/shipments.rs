@@ -65,7 +65,7 @@ impl Engine {
         let (recorded, mut locations) =
             (line.shipments.clone(), line.shipped_at(order.places.get(id.1)));
         locations.retain(|_, units| *units != 0);
-        let units = dated.units - line.before.fulfilled;
+        let units = line.unvoided(dated.at, dated.units) - line.before.fulfilled;
         let previous = line.backdate(DatedUnits { units, ..dated });
         let times = [dated.at, previous.iter().map(|shipment| shipment.at).max().unwrap_or(0)];
         let (parts, mut is_rebooked) = (line.takes(), false);
@@ -100,6 +100,31 @@ impl Engine {
         }
         if !is_rebooked && !locations.is_empty() {
             line.shipments = recorded;
+        }
+    }
+
+    /// Asks for a count if an exact `total` voids a shipment, and stock was counted since that shipment. The count may or may
+    /// not include the parcel.
+    pub(super) fn mark_voided_uncertain(
+        &mut self,
+        work: &mut Work,
+        line: &OrderLine,
+        places: Option<&LinePlaces>,
+        total: DatedUnits,
+    ) {
+        let earlier = line.shipments.iter().filter(|shipment| shipment.at < total.at);
+        let shipped: i64 = earlier.clone().map(|shipment| shipment.units).sum();
+        let Some(first) = earlier.map(|shipment| shipment.at).min() else { return };
+        if shipped + line.before.fulfilled <= total.units {
+            return;
+        }
+        let times = [first, total.at.max(line.version)];
+        for (location, units) in line.shipped_at(places) {
+            for (sku, _) in line.takes() {
+                if units > 0 && self.data.is_counted_between(&sku, &location, times) {
+                    self.request_count(work, &sku, &location);
+                }
+            }
         }
     }
 

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use state::command::Fact;
 use state::ledger::MovementKind;
 use state::machine::invariant::committed_has_owners;
-use state::order::OrderSet;
+use state::order::{OrderSet, OrderTraits};
 
 use crate::common::erp::deliveries;
+use crate::common::words::image_line;
 use crate::common::{Node, START};
 use crate::scripts::played;
 
@@ -389,5 +391,23 @@ fn a_count_between_a_restock_and_its_parcel_asks_for_another() {
             crate::scripts::played(all.chain(["take-back shop 1 MUG damaged=1"]).map(Into::into));
         let data = node.state.data();
         assert_eq!(data.needs_count(&data.level("MUG", "main").unwrap()), is_asked);
+    }
+}
+
+// A count that included the parcel would get its units a second time.
+#[test]
+fn a_count_between_a_shipment_and_its_void_asks_for_another() {
+    for (counted, is_asked) in [("", false), ("file count A 7 5s", true)] {
+        let mut node = story(&format!("shop: order 1 v1s L=A*2+shipped:2; {counted}"));
+        let mut exact = OrderTraits::default();
+        exact.precision.exact_fulfilled = true;
+        let (version, lines, traits) = (START + 8_000, vec![image_line("L=A*2")], exact.boxed());
+        node.deliver(
+            "shop",
+            vec![Fact::Image { order: "1".into(), version, whole: true, lines, traits }],
+        );
+        let data = node.state.data();
+        let level = data.level("A", "main").unwrap();
+        assert_eq!((level.on_hand, level.committed, data.needs_count(&level)), (9, 2, is_asked));
     }
 }

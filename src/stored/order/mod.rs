@@ -19,6 +19,7 @@
 //! | `drawn` | units at the locations of a sum |
 //! | `goods` | units that were shipped as another product than their line has now |
 //! | `dating` | the time of shipments and returns |
+//! | `totals` | shipped and returned units, and voided shipments |
 //! | `identity` | whether two reports with one number are the same order |
 
 pub mod dating;
@@ -28,6 +29,7 @@ pub mod goods;
 pub mod identity;
 pub mod places;
 pub mod sale;
+pub mod totals;
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -51,6 +53,7 @@ use crate::order::ending::{UnfoundUnits, WriteOff};
 use crate::order::goods::OtherGoods;
 use crate::order::places::LinePlaces;
 use crate::order::sale::LinePart;
+use crate::order::totals::LineTotals;
 use crate::{Amount, Id, Millis};
 
 /// Identifies an order.
@@ -142,9 +145,9 @@ pub struct OrderLine {
     pub version: u64,
     /// Units ordered in that image.
     pub quantity: i64,
-    /// The most units that any image called shipped.
+    /// The shipped units, [merged](totals) from its images.
     pub fulfilled: i64,
-    /// The most units that any image called returned.
+    /// The returned units, merged in the same way.
     pub returned: i64,
     /// The line in images from before [`Order::since`].
     pub before: LineBefore,
@@ -194,6 +197,12 @@ pub struct OrderLine {
     /// Set if units were cancelled for lack of stock.
     #[serde(with = "formats::since_5")]
     pub unfound: Option<UnfoundUnits>,
+    /// The sources of `fulfilled` and `returned`.
+    #[serde(with = "formats::since_5")]
+    pub totals: Option<Box<LineTotals>>,
+    /// The sources of the same units in `before`.
+    #[serde(with = "formats::since_5")]
+    pub totals_before: Option<Box<LineTotals>>,
 }
 
 /// A line as it was before [`Order::since`], merged from the images of that time.
@@ -201,9 +210,9 @@ pub struct OrderLine {
 pub struct LineBefore {
     /// Version of the newest of these images, and the units ordered in it; 0 without one.
     pub ordered: (u64, i64),
-    /// The most units that one of them called shipped.
+    /// The shipped units in these images.
     pub fulfilled: i64,
-    /// The most units that one of them called returned.
+    /// The returned units in these images.
     pub returned: i64,
 }
 
@@ -449,7 +458,7 @@ impl OrderLine {
         } else {
             sold
         };
-        self.comes_to(sold, (self.fulfilled, self.returned), remaining, |_| true)
+        self.comes_to(sold, (self.fulfilled_with_returns(), self.returned), remaining, |_| true)
     }
 
     /// The movements for `sold` ordered units, of which images call some shipped and some returned, with the removals

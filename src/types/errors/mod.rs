@@ -88,6 +88,9 @@ errors! {
         "too_old: it moved before its channel was known, and every count since has it; if its time is wrong, book it by \
          hand";
     OrderTooOld = order_too_old: "too_old: the order may have been forgotten already";
+    OrderConflict = order_conflict(order: &str):
+        "conflict: the order {order} came in two states with one timestamp, so the higher quantities count. Send its \
+         current state with a later timestamp";
     OrderFinished = order_finished:
         "too_old: the order was finished, and only its number is kept; if units came back or were added, book them by \
          hand";

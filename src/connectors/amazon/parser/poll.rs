@@ -96,6 +96,14 @@ impl Item {
         reasons::is_out_of_stock(execution.get("cancelReason")?).then_some((line.id, units))
     }
 
+    /// The ordered units that are neither shipped nor still to be shipped; `None` if a number is missing.
+    fn unexplained_units(&self) -> Option<i64> {
+        let shipping = self.fulfillment.as_ref()?;
+        let shipped = shipping.quantity_fulfilled.as_ref()?.units().ok()?;
+        let open = shipping.quantity_unfulfilled.as_ref()?.units().ok()?;
+        Some(self.quantity_ordered.units().ok()? - shipped - open)
+    }
+
     fn image(&self, cancelled: bool) -> Result<LineImage, String> {
         let units = |count: &Option<Scalar>| count.as_ref().map(Scalar::units).transpose();
         let shipping = self.fulfillment.as_ref();
@@ -143,7 +151,12 @@ fn interpret(order: &Value) -> Result<ParseResult, String> {
     let mut odd = OddLines::default();
     let line = |item: &Item| odd.take(&item.order_item_id.text(), item.image(cancelled));
     let lines: Vec<_> = order.items.iter().filter_map(line).collect();
-    let traits = history(order.created_time.as_ref(), version, &lines);
+    let mut traits = history(order.created_time.as_ref(), version, &lines);
+    let is_open =
+        matches!(fulfillment.fulfillment_status.as_str(), "UNSHIPPED" | "PARTIALLY_SHIPPED");
+    if is_open && order.items.iter().all(|item| item.unexplained_units() == Some(0)) {
+        traits.get_or_insert_default().precision.exact_fulfilled = true;
+    }
     let id = order.id.id("an orderId")?;
     let image = Fact::Image { order: id.clone(), version, whole: false, lines, traits };
     let unfound = order.items.iter().filter_map(|item| item.unfound(cancelled)).collect();

@@ -7,7 +7,7 @@ use channels::{ParseResult, reasons, time};
 use serde::Deserialize;
 use serde_json::Value;
 use types::fact::Fact;
-use types::order::{LineImage, OrderTraits};
+use types::order::{ImagePrecision, LineImage, OrderTraits};
 
 use super::trading::{Specific, article_id};
 
@@ -114,7 +114,13 @@ fn interpret(order: &Value) -> Result<ParseResult, String> {
     let voided = order.lines.iter().filter(|line| is_void(line));
     let sizes =
         voided.filter_map(|line| line.image(false).ok()).map(|line| (line.id, line.quantity));
-    let traits = OrderTraits { cancelled: sizes.collect(), ..OrderTraits::default() }.boxed();
+    // A line that is marked as not shipped again belongs to no fulfilment, which is the meaning of `NOT_STARTED`.
+    let is_exact = |line: &Line| {
+        !is_void(line) && matches!(line.fulfillment.as_deref(), Some("NOT_STARTED" | "FULFILLED"))
+    };
+    let precision = ImagePrecision::of_shipments(order.lines.iter().all(is_exact));
+    let traits =
+        OrderTraits { cancelled: sizes.collect(), precision, ..OrderTraits::default() }.boxed();
     let image = Fact::Image { order: id.clone(), version, whole: odd.is_empty(), lines, traits };
     let reason = cancelled.and_then(|cancel| cancel.reason(&id, version, &order.lines));
     Ok(reasons::append(odd.add_to(&id, Ok(ParseResult::Facts(vec![image])))?, reason))

@@ -18,7 +18,10 @@ use types::catalogue::CatalogueFact;
 use types::fact::Fact;
 use types::limits::TIME_MAX;
 use types::movement::{MovementKind, StockMove};
-use types::order::{LineImage, OrderTraits, Removal, RemovalLine};
+use types::order::{ImagePrecision, LineImage, OrderTraits, Removal, RemovalLine};
+
+/// The lowest numeric version that is a time in milliseconds: a day in 1973.
+const VERSION_MS_MIN: u64 = 100_000_000_000;
 
 /// The settings of a channel for its sender.
 #[derive(Clone, Debug, Default)]
@@ -110,8 +113,12 @@ impl Envelope {
         self.sent_ms()?.ok_or_else(|| "timestamp is missing".into())
     }
 
+    /// The time of an order's change. A `version` that is a counter or in seconds gives way to the timestamp.
     fn version(&self, version: Option<&Scalar>) -> Result<u64, String> {
-        version.map_or_else(|| self.timestamp_ms(), milliseconds)
+        let Some(version) = version else { return self.timestamp_ms() };
+        let ms = milliseconds(version)?;
+        let is_counter = matches!(version, Scalar::Number(_)) && ms < VERSION_MS_MIN;
+        if is_counter { self.timestamp_ms() } else { Ok(ms) }
     }
 
     fn shown(&self) -> Result<Fact, String> {
@@ -248,12 +255,22 @@ impl Envelope {
             let lines = open.filter(|(_, units)| *units > 0).collect();
             Fact::OutOfStock { order: order.clone(), version, lines }
         });
+        let is_stated = |field: &str| {
+            holds && lines.iter().all(|line| line.get(field).is_some_and(|units| !units.is_null()))
+        };
+        let precision = ImagePrecision {
+            exact_fulfilled: is_stated("fulfilled"),
+            exact_returned: is_stated("returned"),
+            unique_version: true,
+        };
         let mut odd = OddLines::default();
         let lines = odd.read(&lines, "id", |line: Line| line.image(holds));
         let mut originals = Originals::default();
         data.copy_of.iter().for_each(|original| originals.add(&original.channel, &original.order));
         let key = data.key.map(|key| order_key(&key.text()));
-        let traits = OrderTraits { key, originals: originals.0, ..OrderTraits::default() }.boxed();
+        let traits =
+            OrderTraits { key, originals: originals.0, precision, ..OrderTraits::default() }
+                .boxed();
         let whole = is_complete && odd.is_empty();
         let odd = odd.fact(&order)?;
         Ok(std::iter::once(Fact::Image { order, version, whole, lines, traits })

@@ -13,8 +13,8 @@ use serde_json::Value;
 use types::fact::Fact;
 use types::limits::{HOUR_MS, LATE_MS};
 use types::order::{
-    History, LineImage, OrderStatus, OrderTraits, OriginalNumber, RemainingUnits, Removal,
-    RemovalLine, UnpaidLine, UnpaidOrder,
+    History, ImagePrecision, LineImage, OrderStatus, OrderTraits, OriginalNumber, RemainingUnits,
+    Removal, RemovalLine, UnpaidLine, UnpaidOrder,
 };
 
 use super::OrderSettings;
@@ -112,10 +112,17 @@ pub(super) fn interpret(value: &Value, settings: &OrderSettings) -> Result<Parse
         is_restocked: status == "cancelled" && !is_reduced
             || lines.iter().any(|line| line.returned > 0),
         undeducted,
+        // Other statuses say nothing about the parcel: a shipped order can be put on hold over its payment.
+        precision: ImagePrecision::of_shipments(matches!(status, "processing" | "completed")),
         ..OrderTraits::default()
     };
     let id = order.id.to_string();
-    let (left, odd) = (order.left(version, &lines), odd.fact(&id)?);
+    let left = if status == "processing" {
+        order.reopened(version, &lines, &traits.undeducted)
+    } else {
+        order.left(version, &lines)
+    };
+    let odd = odd.fact(&id)?;
     let ended =
         (!ended.is_empty()).then(|| Fact::Remaining { order: id.clone(), version, lines: ended });
     let image =
@@ -271,18 +278,31 @@ impl Order {
     fn left(&self, version: u64, lines: &[LineImage]) -> Option<Fact> {
         let completed = time::utc(self.date_completed_gmt.as_deref()?).ok()?;
         let left = lines.iter().filter(|line| line.fulfilled > 0 && line.returned == 0);
-        let lines = left.map(|line| RemovalLine {
-            id: "completed".into(),
-            line: line.id.clone(),
-            listing: line.listing.clone(),
-            sku: line.sku.clone(),
-            quantity: line.fulfilled,
-            removal: Removal::Fulfilled,
-        });
-        let lines: Vec<_> = lines.collect();
+        let lines: Vec<_> = left.map(|line| completion(line, line.fulfilled)).collect();
         let is_long_ago = completed.saturating_add(LATE_MS) < version && !lines.is_empty();
         let order = self.id.to_string();
         is_long_ago.then_some(Fact::Removals { order, version: completed, lines })
+    }
+
+    /// Voids the shipment that [`left`](Self::left) may have reported, for an order that is processing again. Such an order
+    /// keeps its date of completion (`maybe_set_date_completed`).
+    fn reopened(&self, version: u64, lines: &[LineImage], undeducted: &[String]) -> Option<Fact> {
+        time::utc(self.date_completed_gmt.as_deref()?).ok()?;
+        let deducted = lines.iter().filter(|line| !undeducted.contains(&line.id));
+        let lines: Vec<_> = deducted.map(|line| completion(line, 0)).collect();
+        (!lines.is_empty()).then(|| Fact::Removals { order: self.id.to_string(), version, lines })
+    }
+}
+
+/// The shipment of a line at the completion of its order.
+fn completion(line: &LineImage, quantity: i64) -> RemovalLine {
+    RemovalLine {
+        id: "completed".into(),
+        line: line.id.clone(),
+        listing: line.listing.clone(),
+        sku: line.sku.clone(),
+        quantity,
+        removal: Removal::Fulfilled,
     }
 }
 

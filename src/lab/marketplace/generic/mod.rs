@@ -10,7 +10,7 @@
 //!
 //! | type | data |
 //! | --- | --- |
-//! | `order.created`, `.updated`, `.cancelled`, `.fulfilled` | `{order, version, whole: true, lines: [{id, sku, quantity, fulfilled?}]}` |
+//! | `order.created`, `.updated`, `.cancelled`, `.fulfilled` | `{order, version, whole: true, lines: [{id, sku, quantity, fulfilled}]}` |
 //! | `stock.moved` | `{id, kind: "receipt", sku, quantity}` |
 //! | `stock.changed` | `{sku, available, revision}` |
 //! | `product.changed`, `.deleted` | `{listing, sku, name, barcode, picture, quantity, tracked, sells_at_zero}`, `{listing}` |
@@ -230,14 +230,9 @@ fn notice(
 fn image(shop: &GenericShop, order: &ShopOrder) -> Value {
     let line = |line: &crate::shop::book::ShopOrderLine| {
         let quantity = if order.out_of_stock { line.cancelled } else { line.wanted() };
-        let image = json!({"id": line.id.to_string(), "quantity": quantity});
-        let mut image = shop.named(image, line.item, line.listing, &line.sku_text);
-        if line.fulfilled > 0
-            && let Some(fields) = image.as_object_mut()
-        {
-            fields.insert("fulfilled".to_owned(), Value::from(line.fulfilled));
-        }
-        image
+        let image =
+            json!({"id": line.id.to_string(), "quantity": quantity, "fulfilled": line.fulfilled});
+        shop.named(image, line.item, line.listing, &line.sku_text)
     };
     let lines: Vec<Value> = order.lines.iter().map(line).collect();
     let id = order.id.to_string();

@@ -362,6 +362,11 @@ proptest! {
         let mut notified = facts(of_queue(&message).understood);
         let omitted = notified.pop_if(|fact| matches!(fact, Fact::ReasonOmitted { .. }));
         prop_assert_eq!(omitted.is_some(), status.0 == "Canceled");
+        // Only the API gives the open units too, and so can void a shipment.
+        if let (Fact::Image { traits, .. }, "UNSHIPPED" | "PARTIALLY_SHIPPED") = (&mut notified[0], status.1) {
+            prop_assert!(traits.is_none());
+            traits.get_or_insert_default().precision.exact_fulfilled = true;
+        }
         let by_notification = ParseResult::Facts(notified);
         prop_assert_eq!(&by_notification, &by_api(&api_order(status.1, &by_item)));
         let images = lines(by_notification).into_iter();

@@ -5,7 +5,7 @@ use channels::{ParseResult, Parsed};
 use serde_json::{Value, json};
 use types::fact::Fact;
 use types::movement::{MovementKind, StockMove};
-use types::order::{LineImage, Removal, RemovalLine};
+use types::order::{ImagePrecision, LineImage, OrderTraits, Removal, RemovalLine};
 
 use crate::generic::parser::{self, SenderSettings};
 use crate::tests::support::Sent;
@@ -46,7 +46,10 @@ fn line(quantity: i64, fulfilled: i64) -> LineImage {
 }
 
 fn image(version: u64, whole: bool, lines: Vec<LineImage>) -> Fact {
-    Fact::Image { order: "7".into(), version, whole, lines, traits: None }
+    let exact_fulfilled = lines.iter().any(|line| line.fulfilled > 0);
+    let precision = ImagePrecision { exact_fulfilled, exact_returned: false, unique_version: true };
+    let traits = OrderTraits { precision, ..OrderTraits::default() }.boxed();
+    Fact::Image { order: "7".into(), version, whole, lines, traits }
 }
 
 #[test]
@@ -77,7 +80,11 @@ fn orders_are_images_versioned_by_themselves_or_by_the_message() {
         fact("order.created", &json!({ "order": 7, "version": version, "lines": lines }))
     };
     assert_eq!(of(Value::Null), Ok(image(THREE, true, vec![line(2, 0)])));
-    assert_eq!(of(json!(5)), Ok(image(5, true, vec![line(2, 0)])));
+    assert_eq!(of(json!(THREE + 5)), Ok(image(THREE + 5, true, vec![line(2, 0)])));
+    // As milliseconds, these would date the order in 1970, and its sale would be lost.
+    for counter in [1, THREE / 1_000] {
+        assert_eq!(of(json!(counter)), of(Value::Null));
+    }
     assert_eq!(of(json!("1970-01-01T00:00:01Z")), Ok(image(1_000, true, vec![line(2, 0)])));
     for version in [json!(-1), json!("5th"), json!(1.5), json!(i64::MAX), json!([])] {
         assert!(of(version.clone()).is_err(), "{version}");
