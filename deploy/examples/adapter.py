@@ -8,9 +8,10 @@ docs/channels/generic.md has the protocol, and docs/channels/checkout.md that of
     export ADAPTER_SECRET=whsec_...                  # `secrets` of the channel in the node's config
     export ADAPTER_WEBHOOKS=http://127.0.0.1:8080/webhooks/webshop
     export ADAPTER_PAIRING=$(stockraft channel checkout webshop --pair)   # optional: asks before each sale
-    python3 deploy/examples/adapter.py 9100 webshop.db MUG-01 TEE-M
+    python3 deploy/examples/adapter.py 9100 webshop.db MUG-01=10 TEE-M=5
     curl http://127.0.0.1:9100/                      # what customers can buy
-    curl http://127.0.0.1:9100/buy -d '{"sku": "MUG-01", "quantity": 2}'
+    curl http://127.0.0.1:9100/buy -d '{"sku": "MUG-01", "quantity": 2}'   # with "pays": false, the payment fails
+    curl http://127.0.0.1:9100/ship -d '{"order": 1, "quantity": 1}'       # also /void, /cancel and /refund
 """
 import base64
 import hashlib
@@ -24,14 +25,17 @@ import time
 import urllib.request
 import uuid
 from contextlib import closing
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 from http.client import HTTPException
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 KEY = base64.b64decode(os.environ["ADAPTER_SECRET"].removeprefix("whsec_"))
 WEBHOOKS = os.environ["ADAPTER_WEBHOOKS"]
-PORT, DATABASE, SKUS = int(sys.argv[1]), sys.argv[2], sys.argv[3:]
+PORT, DATABASE, PRODUCTS = int(sys.argv[1]), sys.argv[2], [word.partition("=") for word in sys.argv[3:]]
 PAGE = 100
+ORDERS = "SELECT id, changed, sku, quantity, fulfilled, returned FROM orders"
+# The effect of one unit on an order's quantity, fulfilled and returned, and on the units for sale.
+CHANGES = {"/ship": (0, 1, 0, 0), "/void": (0, -1, 0, 0), "/cancel": (-1, 0, 0, 1), "/refund": (0, 0, 1, 1)}
 BODY_BYTES_MAX = 1 << 20
 PAIRING = json.loads(base64.b64decode(os.environ.get("ADAPTER_PAIRING", "")) or "null")
 CHECKOUT_WAIT_S = float(os.environ.get("ADAPTER_CHECKOUT_WAIT_S", 2))
@@ -43,9 +47,10 @@ def database():
     return closing(sqlite3.connect(DATABASE, timeout=5, isolation_level=None))
 
 
-def now():
-    """UTC with milliseconds, as stockraft writes `since`: such times sort as text."""
-    return datetime.now(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+def timestamp(previous="1970-01-01T00:00:00.000Z"):
+    """The time of a change, always later than the order's previous one. It has the format of `since`, which sorts as text."""
+    earliest = datetime.fromisoformat(previous.replace("Z", "+00:00")) + timedelta(milliseconds=1)
+    return max(datetime.now(timezone.utc), earliest).isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
 def signature(message_id, seconds, body, key=KEY):
@@ -86,9 +91,9 @@ def get_quantity(shop, row):
 def list_changes(shop, data):
     """Orders since a time, the oldest change first. A page begins after the last order of the page before."""
     changed, after = (data.get("page") or data["since"] + " 0").split()
-    query = "SELECT id, sku, quantity, changed FROM orders WHERE (changed, id) > (?, ?) ORDER BY changed, id LIMIT ?"
+    query = f"{ORDERS} WHERE (changed, id) > (?, ?) ORDER BY changed, id LIMIT ?"
     found = shop.execute(query, (changed, int(after), PAGE)).fetchall()
-    following = f"{found[-1][3]} {found[-1][0]}" if len(found) == PAGE else None
+    following = f"{found[-1][1]} {found[-1][0]}" if len(found) == PAGE else None
     return {"deliveries": [delivery(order) for order in found], "next": following}
 
 
@@ -100,9 +105,10 @@ def find_listings(shop, condition, value):
 
 
 def delivery(order):
-    number, sku, quantity, changed = order
-    lines = [{"id": "1", "sku": sku, "quantity": quantity}]
-    return {"type": "order.created", "timestamp": changed, "data": {"order": str(number), "lines": lines}}
+    """The event for any change: the whole order as it is now."""
+    number, changed, sku, quantity, fulfilled, returned = order
+    lines = [{"id": "1", "sku": sku, "quantity": quantity, "fulfilled": fulfilled, "returned": returned}]
+    return {"type": "order.updated", "timestamp": changed, "data": {"order": str(number), "lines": lines}}
 
 
 def ask(request):
@@ -142,25 +148,44 @@ def buy(shop, basket):
     if quantity < 1 or not shop.execute(take, (quantity, sku, quantity)).rowcount:
         return {"error": "there are not so many"}
     order = "INSERT INTO orders (sku, quantity, changed) VALUES (?, ?, ?)"
-    number = shop.execute(order, (sku, quantity, now())).lastrowid
-    if PAIRING and not may_sell(number, sku, quantity):
-        # A rollback would give the number to the next order.
-        shop.execute("DELETE FROM orders WHERE id = ?", (number,))
-        shop.execute("UPDATE products SET units = units + ? WHERE sku = ?", (quantity, sku))
-        return {"error": "out of stock"}
+    number = shop.execute(order, (sku, quantity, timestamp())).lastrowid
+    is_refused = PAIRING and not may_sell(number, sku, quantity)
+    if not is_refused and basket.get("pays", True):
+        return {"order": number}
+    if PAIRING and not is_refused:
+        ask({"type": "release", "order": str(number)})
+    # A rollback would give the number to the next order.
+    shop.execute("DELETE FROM orders WHERE id = ?", (number,))
+    shop.execute("UPDATE products SET units = units + ? WHERE sku = ?", (quantity, sku))
+    return {"error": "out of stock" if is_refused else "the payment failed"}
+
+
+def change_order(shop, effect, request):
+    """Ships units, voids their shipment, cancels them, or refunds and restocks shipped ones."""
+    order, units = shop.execute(f"{ORDERS} WHERE id = ?", (request["order"],)).fetchone(), int(request["quantity"])
+    if not order:
+        return {"error": "there is no such order"}
+    number, changed, sku, *totals = order
+    quantity, fulfilled, returned, restocked = (total + units * sign for total, sign in zip([*totals, 0], effect))
+    if units < 1 or not returned <= fulfilled <= quantity:
+        return {"error": "the order does not have these units"}
+    shop.execute("UPDATE orders SET quantity = ?, fulfilled = ?, returned = ?, changed = ?, told = 0 WHERE id = ?",
+                 (quantity, fulfilled, returned, timestamp(changed), number))
+    shop.execute("UPDATE products SET units = units + ? WHERE sku = ?", (restocked, sku))
     return {"order": number}
 
 
 def tell_orders():
-    """Sends each order until a node has taken it. If this process dies, it goes on after its next start."""
+    """Sends each changed order until a node has taken it. If this process dies, it goes on after its next start."""
     while True:
         time.sleep(0.1)
         try:
             with database() as shop:
-                untold = "SELECT id, sku, quantity, changed FROM orders WHERE NOT told ORDER BY id"
-                for order in shop.execute(untold).fetchall():
-                    post(WEBHOOKS, f"order-{order[0]}", delivery(order), KEY, 10)
-                    shop.execute("UPDATE orders SET told = 1 WHERE id = ?", (order[0],))
+                for order in shop.execute(f"{ORDERS} WHERE NOT told ORDER BY id").fetchall():
+                    number, changed = order[:2]
+                    # Each state has its own id, and a change during the call stays untold.
+                    post(WEBHOOKS, f"order-{number}-{''.join(filter(str.isdigit, changed))}", delivery(order), KEY, 10)
+                    shop.execute("UPDATE orders SET told = 1 WHERE id = ? AND changed = ?", (number, changed))
         except (OSError, sqlite3.Error) as error:
             print("orders are told later:", error, flush=True)
             time.sleep(1)
@@ -169,6 +194,8 @@ def tell_orders():
 def respond(shop, path, asked):
     if path == "/buy":
         return 200, buy(shop, asked)
+    if path in CHANGES:
+        return 200, change_order(shop, CHANGES[path], asked)
     kind, data = asked["type"], asked["data"]
     if kind == "quantities.set":
         return 200, {"rows": [set_quantity(shop, row) for row in data["rows"]]}
@@ -187,7 +214,7 @@ def respond(shop, path, asked):
 class Page(BaseHTTPRequestHandler):
     def do_POST(self):
         body = self.rfile.read(min(int(self.headers.get("content-length", 0)), BODY_BYTES_MAX))
-        if self.path not in ("/buy", "/stockraft"):
+        if self.path not in ("/buy", "/stockraft", *CHANGES):
             return self.answer(404, {"error": "there is no such page"})
         if self.path == "/stockraft" and not is_signed(self.headers, body):
             return self.answer(401, {"error": "the signature is wrong"})
@@ -216,8 +243,9 @@ class Page(BaseHTTPRequestHandler):
 with database() as new:
     new.execute("CREATE TABLE IF NOT EXISTS products (sku TEXT PRIMARY KEY, units INTEGER NOT NULL DEFAULT 0)")
     new.execute("CREATE TABLE IF NOT EXISTS orders (id INTEGER PRIMARY KEY AUTOINCREMENT, sku TEXT NOT NULL,"
-                " quantity INTEGER NOT NULL, changed TEXT NOT NULL, told INTEGER NOT NULL DEFAULT 0)")
-    new.executemany("INSERT OR IGNORE INTO products (sku) VALUES (?)", [(sku,) for sku in SKUS])
+                " quantity INTEGER NOT NULL, fulfilled INTEGER NOT NULL DEFAULT 0, returned INTEGER NOT NULL DEFAULT 0,"
+                " changed TEXT NOT NULL, told INTEGER NOT NULL DEFAULT 0)")
+    new.executemany("INSERT OR IGNORE INTO products VALUES (?, ?)", [(sku, int(units or 0)) for sku, _, units in PRODUCTS])
 threading.Thread(target=tell_orders, daemon=True).start()
 threading.Thread(target=send_status, daemon=True).start()
 ThreadingHTTPServer(("127.0.0.1", PORT), Page).serve_forever()

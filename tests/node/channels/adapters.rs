@@ -151,6 +151,69 @@ async fn the_example_connects_a_shop() {
     other.shutdown().await;
 }
 
+// The example would leave units committed for ever, and a test would pass without reading an event.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_example_ships_cancels_and_refunds() {
+    if skip::lacks(&["python3"]) {
+        return;
+    }
+    let (dir, [port, ..]) = (tempfile::tempdir().unwrap(), ports());
+    let adapter = webshop(&format!("http://127.0.0.1:{port}/stockraft"));
+    let cluster = Cluster::start(1, |node| node.more.clone_from(&adapter)).await;
+    let (node, database) = (&cluster.nodes[0], dir.path().join("webshop.db"));
+    let mut shop = Shop { port, database, process: None, pairing: String::new() };
+    shop.start(node.ports[0]);
+    receive(node, "first", 10).await;
+    let listing = json!({ "sku": "MUG", "channel": "webshop", "id": "MUG" });
+    assert_eq!(node.post("/v1/listings", &json!({ "listings": [listing] })).await.status, 200);
+    until_true("the shop shows what was received", async || shop.shows(10).await).await;
+    let test = async || run(node, &["channel", "test", "webshop"]).await;
+    assert!(test().await.unwrap().contains("no recent order"));
+    shop.buy(3).await;
+    for (path, quantity, on_hand, open) in [
+        ("/ship", 2, 8, 1),
+        ("/void", 2, 10, 3),
+        ("/cancel", 1, 10, 2),
+        ("/ship", 2, 8, 0),
+        ("/refund", 1, 9, 0),
+    ] {
+        shop.ask("POST", path, &json!({ "order": 1, "quantity": quantity })).await.unwrap();
+        until_true(path, async || {
+            let stock = node.get("/v1/stock/MUG").await;
+            stock["on_hand"] == on_hand && stock["committed"] == open
+        })
+        .await;
+    }
+    assert!(test().await.unwrap().contains("1 record"));
+    let edit = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).executescript('UPDATE orders SET returned = 0')";
+    let edited = Command::new("python3").args(["-c", edit]).arg(&shop.database).status();
+    assert!(edited.unwrap().success());
+    assert!(test().await.unwrap_err().contains("without a new timestamp"));
+}
+
+// The simplest integration would need a config file on each node, and a second sender would count as the first.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sender_connects_without_an_adapter() {
+    let cluster = Cluster::with_tables(1, "").await;
+    let (node, secret) = (&cluster.nodes[0], format!("secret={}", testkit::SECRET));
+    for name in ["wms-github", "till"] {
+        let command = ["channel", "connect", name, "--kind", "generic"];
+        let settings = ["--set", secret.as_str(), "--set", "verify.scheme=github", "--yes"];
+        let output = run(node, &[command, settings].concat()).await.unwrap();
+        assert!(output.contains("its events are recorded"), "{output}");
+    }
+    receive(node, "first", 1).await;
+    let data =
+        json!({ "order": 1, "version": 1, "lines": [{ "id": 1, "sku": "MUG", "quantity": 1 }] });
+    let now = base::clock::rfc3339(base::clock::now_ms());
+    let body = json!({ "type": "order.updated", "timestamp": now, "data": data }).to_string();
+    until_true("its order is recorded", async || {
+        senders::named("wms-github").sign(&[], body.as_bytes()).to(node).await.status < 300
+            && committed(node).await == 1
+    })
+    .await;
+}
+
 // The example would sell a unit that is gone, keep a refused order, or stop selling without a node.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_example_asks_before_it_sells() {

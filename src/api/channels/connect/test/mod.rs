@@ -7,8 +7,10 @@
 //! | --- | --- |
 //! | `run` | one test: its order of steps, and its report |
 //! | `reading` | the steps that change nothing |
+//! | `events` | the rules for an adapter's order events |
 //! | `pushing` | the steps that lower a listing and restore it |
 
+mod events;
 mod pushing;
 mod reading;
 mod run;

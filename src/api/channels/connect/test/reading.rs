@@ -5,12 +5,14 @@ use channels::ParseResult;
 use channels::catalogue::LookupResult;
 use connectors::api::ApiError;
 use connectors::connect::{self, Finding, Verdict};
+use connectors::kind::Role;
 use connectors::{OfferAddress, PushError};
 use model::connect::ConnectRequest;
 use state::limits::DAY_MS;
 use state::links::catalogue::Tracking;
 
 use super::super::settings::RequestedConnection;
+use super::events;
 use super::run::{StepResult, TestRun};
 
 /// The time whose orders are read.
@@ -57,14 +59,23 @@ impl TestRun {
 
     pub(super) async fn read_orders(&self) -> StepResult {
         let source = if self.channel.poll.every().0 > 0 { self.channel.source() } else { None };
+        let (name, is_adapter) = (&self.channel.name, self.channel.kind.role == Role::Adapter);
         let Some(source) = source else {
-            return StepResult::skipped("it is not polled");
+            let letter =
+                is_adapter.then(|| events::dead_letter(self.admin.read().state().data(), name));
+            return letter.flatten().unwrap_or_else(|| StepResult::skipped("it is not polled"));
         };
         let since_ms = base::clock::now_ms().saturating_sub(ORDERS_SINCE_MS);
         let page = match source.changes(since_ms, None).await {
             Ok(page) => page,
             Err(error) => return self.failure(&error),
         };
+        if is_adapter
+            && let Some(problem) =
+                events::check(self.admin.read().state().data(), name, &page.records)
+        {
+            return problem;
+        }
         let dead = page.records.iter().find_map(|record| match &record.understood {
             ParseResult::Dead(reason) => Some(reason),
             _ => None,
