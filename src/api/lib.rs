@@ -350,7 +350,9 @@ pub fn public(api: watch::Receiver<Api>) -> FeedUploads {
 
 /// Serves until `stop`, then finishes what is in progress. Each request is handled by the newest `api`.
 pub async fn serve(listener: listen::Listener, api: watch::Receiver<Api>, stop: CancellationToken) {
-    let service = service_fn(move |request| api.borrow().clone().handle(request));
+    let service = service_fn(move |request| {
+        http::request_id::identified(api.borrow().clone().handle(request))
+    });
     let connections_max = listen::room("the API", CONNECTIONS_MAX, 4);
     listen::serve("the API", listener, connections_max, service, stop).await;
 }

@@ -20,8 +20,8 @@
 //!
 //! * A new field of an answer is an `Option` or has a default, because an earlier node does not send it.
 //! * A new field of a request is skipped while it is not set, because an earlier node refuses it.
-//! * A kind or a status is an [`OpenEnum`], because a later node may know more values. For the same reason, its schema is a
-//!   plain string.
+//! * A kind or a status is an [`OpenEnum`], because a later node may know more values. It needs a row in
+//!   `src/api/openapi/constraints.rs`, which adds the known values to its schema.
 #![forbid(unsafe_code)]
 #![expect(
     missing_docs,

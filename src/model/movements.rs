@@ -116,7 +116,7 @@ pub struct MovementsQuery {
 pub struct MovementInput {
     /// Your own id. A second movement with the same id changes nothing.
     pub id: String,
-    /// `sale`, `cancellation`, `fulfilment`, `return`, `receipt`, `incoming`, `transfer` or `adjustment`.
+    /// `sale`, `cancellation`, `fulfilment` (or `fulfillment`), `return`, `receipt`, `incoming`, `transfer` or `adjustment`.
     #[schema(value_type = String)]
     pub kind: OpenEnum<MovementType>,
     pub sku: String,
@@ -155,6 +155,13 @@ pub struct MovementResult {
     /// `applied`, `duplicate`, `conflict` or `rejected`.
     #[schema(value_type = String)]
     pub outcome: OpenEnum<MovementStatus>,
+    /// The cause of a rejection or a conflict. Branch on this, and never on `why`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub code: Option<OpenEnum<RejectionCode>>,
+    /// The field of the movement that caused it, if there is a single one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub field: Option<String>,
     /// The reason, if it was rejected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
@@ -180,5 +187,14 @@ named_enum! {
 named_enum! {
     MovementStatus {
         Applied = "applied", Duplicate = "duplicate", Conflict = "conflict", Rejected = "rejected",
+    }
+}
+named_enum! {
+    RejectionCode {
+        Invalid = "invalid", IdReused = "id_reused", UnknownSku = "unknown_sku",
+        UnknownChannel = "unknown_channel", NoOwnStock = "no_own_stock",
+        MoreThanCommitted = "more_than_committed", MoreThanIncoming = "more_than_incoming",
+        StaleCount = "stale_count", ReadOnlyLocation = "read_only_location",
+        LimitReached = "limit_reached", OtherRejected = "other_rejected", Rejected = "rejected",
     }
 }

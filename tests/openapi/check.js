@@ -6,11 +6,14 @@
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import Ajv from "ajv/dist/2020.js";
+import { documentFaults } from "./document.js";
 
 const dir = process.argv[2];
 const isPartial = process.argv[3] === "--partial";
 const document = JSON.parse(readFileSync(join(dir, "openapi.json")));
-const ajv = new Ajv({ strict: false, validateFormats: false }).addSchema(document, "api");
+const formats = { "date-time": /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/, date: /^\d{4}-\d\d-\d\d$/ };
+// The logger would warn of each format that is not checked, such as int64.
+const ajv = new Ajv({ strict: false, formats, logger: false }).addSchema(document, "api");
 const escaped = (part) => encodeURIComponent(part.replaceAll("~", "~0").replaceAll("/", "~1"));
 // A path with fewer parameters comes first, as in the router.
 const paths = Object.keys(document.paths)
@@ -30,7 +33,7 @@ function fault(path, method, status, type, body) {
   if (!validate(JSON.parse(body))) return ajv.errorsText(validate.errors).replace(/\/\d+/g, "/N");
 }
 
-const faults = new Map();
+const faults = new Map(documentFaults(document, ajv).map((why) => [why, ""]));
 const succeeded = new Set();
 let answers = 0;
 for (const file of readdirSync(dir).filter((name) => name.endsWith(".log"))) {

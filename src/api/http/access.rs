@@ -204,7 +204,8 @@ impl Drop for AccessRecord<'_> {
         let from = from.map(tracing::field::display);
         let what =
             if method.is_safe() { "a backup was requested" } else { "a change was asked for" };
-        tracing::info!(token, %method, %target, status, from, "{what}");
+        let request_id = super::request_id::current();
+        tracing::info!(token, %method, %target, status, from, request_id, "{what}");
     }
 }
 

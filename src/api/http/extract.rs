@@ -12,6 +12,7 @@ use axum::http::{HeaderValue, StatusCode, request::Parts};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use utoipa::PartialSchema;
 use utoipa::openapi::{RefOr, Schema};
 
@@ -61,23 +62,38 @@ impl RequestBody {
     }
 
     fn parse<T: DeserializeOwned>(&self) -> Result<T, Problem> {
-        serde_json::from_slice(&self.0).map_err(|error| match error.classify() {
-            serde_json::error::Category::Data => {
-                // The parser has no accessor for its message without the position.
-                let (detail, position) = (
-                    error.to_string(),
-                    format!(" at line {} column {}", error.line(), error.column()),
-                );
-                Problem::unprocessable("invalid_body", &detail)
-                    .with_error(None, detail.trim_end_matches(&position))
-            }
-            _ => Problem::bad_request(format!("the body is no JSON: {error}")),
-        })
+        let error = match serde_json::from_slice(&self.0) {
+            Ok(parsed) => return Ok(parsed),
+            Err(error) => error,
+        };
+        if !error.is_data() {
+            return Err(Problem::bad_request(format!("the body is no JSON: {error}")));
+        }
+        if let Some(body) = self.with_integers(&error) {
+            return body.parse();
+        }
+        // Tracking the path allocates for each key, so only a wrong body pays for it.
+        let mut parser = serde_json::Deserializer::from_slice(&self.0);
+        let tracked = serde_path_to_error::deserialize::<_, T>(&mut parser).err();
+        Err(invalid_body(&error, tracked.as_ref().map(serde_path_to_error::Error::path)))
     }
 
-    /// The body as JSON; the default value if the body is empty.
+    /// The body with `2` for each `2.0`, if that may fix the error. Both are integers in JSON Schema.
+    fn with_integers(&self, error: &serde_json::Error) -> Option<Self> {
+        if !error.to_string().starts_with("invalid type: floating point") {
+            return None;
+        }
+        let mut body: Value = serde_json::from_slice(&self.0).ok()?;
+        (convert_whole_numbers(&mut body) > 0).then(|| Self(body.to_string().into()))
+    }
+
+    /// The body as JSON; the default value if the body is empty or null.
     pub(crate) fn json_or_default<T: Default + DeserializeOwned>(&self) -> Result<T, Problem> {
-        if self.0.is_empty() { Ok(T::default()) } else { self.json() }
+        if self.0.is_empty() || self.0.trim_ascii() == b"null" {
+            Ok(T::default())
+        } else {
+            self.json()
+        }
     }
 
     /// The body as JSON, which may be the response `A` of a `GET`. The members that only that response has are ignored, and
@@ -85,7 +101,7 @@ impl RequestBody {
     pub(crate) fn json_of_response<T: DeserializeOwned + PartialSchema, A: PartialSchema>(
         &self,
     ) -> Result<T, Problem> {
-        let mut sent: serde_json::Map<String, serde_json::Value> = self.json()?;
+        let mut sent: serde_json::Map<String, Value> = self.json()?;
         let (own, response_fields) = (members(T::schema()), members(A::schema()));
         sent.retain(|member, _| own.contains(member) || !response_fields.contains(member));
         if let Some(member) = sent.keys().find(|member| !own.contains(*member)) {
@@ -96,14 +112,13 @@ impl RequestBody {
                 format!("unknown field `{member}`, expected one of {fields}"),
             ));
         }
-        serde_json::from_value(sent.into())
-            .map_err(|error| Problem::unprocessable("invalid_body", error.to_string()))
+        Self(Value::Object(sent).to_string().into()).parse()
     }
 
     /// The body as JSON, which may only have these members. For types with flattened parts, which would ignore an
     /// unknown member: a misspelt filter would match everything.
     pub(crate) fn json_of<T: DeserializeOwned>(&self, members: &[&str]) -> Result<T, Problem> {
-        let sent: BTreeMap<String, serde_json::Value> = self.json()?;
+        let sent: BTreeMap<String, Value> = self.json()?;
         match sent.keys().find(|member| !members.contains(&member.as_str())) {
             None => self.json(),
             Some(member) => {
@@ -112,6 +127,35 @@ impl RequestBody {
                 Err(Problem::unprocessable("invalid_body", reason))
             }
         }
+    }
+}
+
+fn invalid_body(error: &serde_json::Error, path: Option<&serde_path_to_error::Path>) -> Problem {
+    // The parser has no accessor for its message without the position.
+    let position = format!(" at line {} column {}", error.line(), error.column());
+    let text = error.to_string();
+    let reason = text.trim_end_matches(&position);
+    let path = path.filter(|path| path.iter().next().is_some());
+    let detail = path.map_or_else(|| reason.to_owned(), |path| format!("{path}: {reason}"));
+    Problem::unprocessable("invalid_body", detail).with_error(None, reason)
+}
+
+/// Replaces each float without a fraction by an integer, and returns their number.
+fn convert_whole_numbers(value: &mut Value) -> usize {
+    /// Larger floats may have been rounded.
+    const EXACT_MAX: f64 = 1e15;
+    match value {
+        Value::Array(items) => items.iter_mut().map(convert_whole_numbers).sum(),
+        Value::Object(fields) => fields.values_mut().map(convert_whole_numbers).sum(),
+        Value::Number(number) if number.is_f64() => {
+            let exact = number.as_f64().filter(|float| float.abs() <= EXACT_MAX);
+            let Some(Ok(whole)) = exact.map(|float| float.to_string().parse::<i64>()) else {
+                return 0;
+            };
+            *number = whole.into();
+            1
+        }
+        _ => 0,
     }
 }
 

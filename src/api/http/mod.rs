@@ -6,6 +6,7 @@ pub(crate) mod extract;
 pub(crate) mod parameters;
 pub(crate) mod problem;
 pub(crate) mod propose;
+pub(crate) mod request_id;
 pub(crate) mod route;
 pub(crate) mod view;
 

@@ -10,6 +10,22 @@ use sheets::Hint;
 use tokio::task::JoinError;
 use utoipa::ToSchema;
 
+use super::request_id;
+
+/// The codes whose detail may begin with a field. Others may begin with the name of a file or a channel.
+const FIELD_CODES: [&str; 10] = [
+    "bad_request",
+    "definition",
+    "invalid",
+    "invalid_body",
+    "sells_from",
+    "source",
+    "too_far_back",
+    "too_long",
+    "too_many",
+    "webhook_wait_s",
+];
+
 /// The error, and what to do about it.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub(crate) struct Problem {
@@ -32,6 +48,32 @@ pub(crate) struct Problem {
     /// True if nothing was begun, because no leader could be reached.
     #[serde(skip)]
     not_begun: bool,
+}
+
+/// A problem as it is sent. `openapi/additions.json` describes the further members, and lists the codes.
+#[derive(Serialize)]
+struct ProblemResponse<'a> {
+    #[serde(flatten)]
+    problem: &'a Problem,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    field: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    request_id: Option<String>,
+}
+
+/// The field or parameter that an error names. Checks write `path: reason`, and serde quotes a missing or unknown name.
+pub(crate) fn named_field(error: &str) -> Option<String> {
+    let error = error.trim_start_matches("Failed to deserialize query string: ");
+    let is_path = |path: &str| path.chars().all(|c| c.is_alphanumeric() || "_-.[]".contains(c));
+    let quoted = |text: &str, start: &str| {
+        text.strip_prefix(start)?.split(['`', '"']).nth(1).map(String::from)
+    };
+    let Some((path, reason)) = error.split_once(": ").filter(|(path, _)| is_path(path)) else {
+        let starts = ["missing field", "unknown field", "unknown parameter"];
+        return starts.into_iter().find_map(|start| quoted(error, start));
+    };
+    let missing = quoted(reason, "missing field");
+    Some(missing.map_or_else(|| path.to_owned(), |name| format!("{path}.{name}")))
 }
 
 impl Problem {
@@ -160,7 +202,7 @@ impl Problem {
     }
 
     pub(crate) fn internal(detail: String) -> Self {
-        tracing::error!(detail, "a request failed");
+        tracing::error!(detail, request_id = request_id::current(), "a request failed");
         let title = "This node failed";
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, "internal", title, detail)
     }
@@ -186,7 +228,9 @@ impl IntoResponse for Problem {
     fn into_response(mut self) -> Response {
         self.detail_codes = decode(&self.detail);
         let status = StatusCode::from_u16(self.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let body = serde_json::to_string(&self).unwrap_or_default();
+        let field = if FIELD_CODES.contains(&self.kind) { named_field(&self.detail) } else { None };
+        let sent = ProblemResponse { problem: &self, field, request_id: request_id::current() };
+        let body = serde_json::to_string(&sent).unwrap_or_default();
         let mut response = (status, body).into_response();
         let headers = response.headers_mut();
         let problem = header::HeaderValue::from_static("application/problem+json");

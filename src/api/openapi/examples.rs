@@ -1,50 +1,46 @@
 //! An example of each response in the `OpenAPI` document, made from its schema.
 //!
-//! A field without an `enum` or an `example` of its own takes the first of these values that has its type:
+//! A field without an `example` of its own takes the first of these values that its schema allows:
 //!
 //! 1. that of `operation.field` or `Schema.field` in `pages/samples.json`
 //! 2. the first of the words that its description lists, as in "`open` or `shipped`"
 //! 3. that of `field` in `pages/samples.json`
-//! 4. null, 0, false, a time, or an ellipsis
+//! 4. the first value of its `enum`, or else null, 0, false, a time, or an ellipsis
 //!
 //! The key of a map is the sample of `field{}`. A response that is no JSON is the sample of `operation type`.
 
 use serde_json::{Map, Value, json};
-use utoipa::openapi::{OpenApi, RefOr};
 
-use super::describe::operations;
+use super::publish::{members, merge, operations, string};
 
 const SAMPLES: &str = include_str!("samples.json");
 /// Levels of an example. A schema may contain itself.
 const DEPTH_MAX: usize = 24;
 
 /// Adds an example to each successful response.
-pub(crate) fn added(mut api: OpenApi) -> OpenApi {
+pub(super) fn add(document: &mut Value) {
     let maker = ExampleMaker {
-        components: serde_json::to_value(&api.components).unwrap_or_default(),
+        components: document.get("components").cloned().unwrap_or_default(),
         samples: serde_json::from_str(SAMPLES).unwrap_or_default(),
     };
-    for operation in api.paths.paths.values_mut().flat_map(operations) {
-        let id = operation.operation_id.as_deref().unwrap_or_default();
-        for (status, response) in &mut operation.responses.responses {
-            let (true, RefOr::T(response)) = (status.starts_with('2'), response) else { continue };
-            for (media_type, content) in &mut response.content {
-                let RefOr::T(content) = content else { continue };
-                content.example = if media_type == "application/json" {
-                    let schema = content
-                        .schema
-                        .as_ref()
-                        .and_then(|schema| serde_json::to_value(schema).ok());
-                    schema.map(|schema| {
-                        maker.value(&schema, Field { operation: id, ..Field::default() })
-                    })
-                } else {
-                    maker.samples.get(&format!("{id} {media_type}")).cloned()
-                };
+    for operation in operations(document) {
+        let id = string(operation, "operationId");
+        let successes =
+            members(operation, "/responses").filter(|(status, _)| status.starts_with('2'));
+        for (media_type, content) in
+            successes.flat_map(|(_, response)| members(response, "/content"))
+        {
+            let example = if media_type == "application/json" {
+                let root = Field { operation: &id, ..Field::default() };
+                content.get("schema").map(|schema| maker.value(schema, root))
+            } else {
+                maker.samples.get(&format!("{id} {media_type}")).cloned()
+            };
+            if let Some(example) = example {
+                merge(content, json!({ "example": example }));
             }
         }
     }
-    api
 }
 
 /// The place of a value in a response.
@@ -79,6 +75,9 @@ fn has_type(schema: &Value, name: &str) -> bool {
 
 /// Returns true if a sample has a type of the schema. Two schemas may use one name for fields of different types.
 fn takes(schema: &Value, sample: &Value) -> bool {
+    if let Some(Value::Array(choices)) = schema.get("enum") {
+        return choices.contains(sample);
+    }
     match sample {
         Value::Null => has_type(schema, "null"),
         Value::Bool(_) => has_type(schema, "boolean"),
@@ -103,10 +102,6 @@ fn listed_word(schema: &Value) -> Option<Value> {
     (before.is_empty() || before.ends_with(": ")).then(|| word.into())
 }
 
-fn is_time(name: &str) -> bool {
-    ["_at", "time", "since", "until", "deadline"].iter().any(|end| name.ends_with(end))
-}
-
 impl ExampleMaker {
     fn sample(
         &self,
@@ -120,8 +115,8 @@ impl ExampleMaker {
             listed_word(schema),
             self.samples.get(name).cloned(),
         ];
-        let word = list(schema, "enum").next().or_else(|| schema.get("example")).cloned();
-        word.or_else(|| samples.into_iter().flatten().find(|sample| takes(schema, sample)))
+        let allowed = samples.into_iter().flatten().find(|sample| takes(schema, sample));
+        schema.get("example").cloned().or(allowed).or_else(|| list(schema, "enum").next().cloned())
     }
 
     fn value(&self, schema: &Value, outer: Field<'_>) -> Value {
@@ -156,7 +151,9 @@ impl ExampleMaker {
             };
         }
         match text(schema, "type") {
-            Some("string") if is_time(field.name) => json!("2026-11-20T10:00:02.150Z"),
+            Some("string") if text(schema, "format") == Some("date-time") => {
+                json!("2026-11-20T10:00:02.150Z")
+            }
             Some("string") => json!("…"),
             Some("integer" | "number") => json!(0),
             Some("boolean") => json!(false),

@@ -1,7 +1,9 @@
 //! The reference of the API as a page and as an `OpenAPI` document, and the way to the console.
 
+mod constraints;
 pub(crate) mod describe;
-pub(crate) mod examples;
+mod examples;
+mod publish;
 pub(crate) mod recorded;
 #[cfg(test)]
 mod tests;
@@ -36,7 +38,7 @@ fn page(html: &'static str) -> Response {
 pub(super) async fn openapi(
     Extension(api): Extension<Arc<utoipa::openapi::OpenApi>>,
 ) -> impl IntoResponse {
-    Json(examples::added(api.as_ref().clone()))
+    Json(publish::document(&api))
 }
 
 /// The description of this API as a page.

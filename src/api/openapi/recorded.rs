@@ -22,7 +22,7 @@ pub(crate) struct Recording(Arc<Path>);
 pub(crate) fn around(api: Router, document: &OpenApi) -> Router {
     let Some(recording) = Recording::from_environment() else { return api };
     if let Ok(mut file) = File::create_new(recording.0.with_file_name("openapi.json")) {
-        let _ = file.write_all(&serde_json::to_vec(document).unwrap_or_default());
+        let _ = file.write_all(super::publish::document(document).to_string().as_bytes());
     }
     api.layer(middleware::from_fn_with_state(recording, record))
 }

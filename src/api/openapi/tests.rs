@@ -13,7 +13,7 @@ fn description() -> Value {
         openapi::describe::complete(group.get_openapi_mut(), scope);
         all = all.merge(group);
     }
-    serde_json::to_value(openapi::examples::added(all.into_openapi())).unwrap()
+    openapi::publish::document(&all.into_openapi())
 }
 
 fn references<'a>(value: &'a Value, found: &mut Vec<&'a str>) {
@@ -97,6 +97,19 @@ fn the_description_is_whole() {
     assert_ne!(body["required"], true, "{body}");
     let leader = &api["paths"]["/readyz"]["get"]["parameters"][0];
     assert_eq!(leader["name"], "leader", "{leader}");
+}
+
+// A renamed field would lose its constraints, and a renamed operation its tag.
+#[test]
+fn each_constraint_and_tag_finds_its_place() {
+    let (mut api, mut unused) = (description(), openapi::constraints::entries());
+    openapi::publish::visit_fields(&mut api, &mut |field, _| {
+        unused.retain(|entry| !field.is_in(entry))
+    });
+    assert_eq!(unused, [""; 0]);
+    let tagged = openapi::publish::operations(&mut api)
+        .filter(|operation| operation["tags"][1] == "integration");
+    assert_eq!(tagged.count(), openapi::publish::INTEGRATION.split(' ').count());
 }
 
 /// Returns true if a Rust type of the client's table names the JSON schema of a request or a response.

@@ -5,27 +5,30 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use state::command::reply::RequestOutcome;
 use state::command::{MovementRequest, Movements, StockCount};
-use state::ledger::MovementKind;
+use state::ledger::{MovementKind, MovementRejection};
 use state::limits::{NAME_LEN_MAX, REQUEST_MOVEMENTS_MAX};
 use state::{Data, MovementOutcome};
 
 use super::checks::{MovementChecks, implausible};
 use super::location_kinds::{count_warning, master, master_warning};
 use crate::http::extract::{Json, Query, RequestBody};
+use crate::http::problem::named_field;
 use crate::{AdminApi, Problem, orders};
 use base::clock;
 use connectors::key;
 use model::errors::decode_optional;
 use model::movements::{
-    MovementInput, MovementResult, MovementResults, MovementStatus, MovementsQuery,
-    MovementsRequest,
+    MovementInput, MovementResult, MovementResults, MovementStatus, MovementType, MovementsQuery,
+    MovementsRequest, RejectionCode,
 };
 
 /// The reason for movements that were refused only because another one was.
 const OTHERS: &str = "another movement of the request was refused";
+const ID_REUSED: &str = "another movement with this id was applied";
 
 /// Records movements. Each id is applied once.
 ///
+/// A rejected movement does not fail the request, unless it is `atomic`: check each result.
 /// With an `Idempotency-Key`, the whole first response is repeated for 24 hours.
 #[utoipa::path(post, path = "/v1/movements", operation_id = "book_movements",
     tag = "stock", request_body = MovementsRequest,
@@ -155,10 +158,14 @@ fn awaited_at(input: &MovementInput, data: &Data) -> Option<state::Id> {
 /// Converts a movement to a request for the state, with `main` as the default location. The error says what is
 /// wrong with it.
 pub(crate) fn check(
-    input: MovementInput,
+    mut input: MovementInput,
     main: &str,
     data: &Data,
 ) -> Result<MovementRequest, String> {
+    // The hash below must not depend on the spelling.
+    if input.kind.name() == "fulfillment" {
+        input.kind = MovementType::Fulfilment.into();
+    }
     let kind = MovementKind::NAMES
         .iter()
         .find(|(name, _)| *name == input.kind.name())
@@ -211,19 +218,49 @@ pub(crate) fn check(
     })
 }
 
+/// The code and the field of a rejection. The state stores only its text, which never changes.
+fn decode_rejection(reason: &str) -> (RejectionCode, Option<String>) {
+    use RejectionCode as Code;
+    let starts = [
+        (OTHERS, Code::OtherRejected, None),
+        (ID_REUSED, Code::IdReused, Some("id")),
+        ("there is no SKU", Code::UnknownSku, Some("sku")),
+        ("there is no channel", Code::UnknownChannel, Some("channel")),
+        ("stale:", Code::StaleCount, Some("as_of")),
+        ("a count is", Code::Invalid, Some("count")),
+        (MovementRejection::Quantity.reason(), Code::Invalid, Some("quantity")),
+        (MovementRejection::NoDestination.reason(), Code::Invalid, Some("to_location")),
+        (MovementRejection::Kit.reason(), Code::NoOwnStock, Some("sku")),
+        (MovementRejection::Stockless.reason(), Code::NoOwnStock, Some("sku")),
+        (MovementRejection::NotCommitted.reason(), Code::MoreThanCommitted, Some("quantity")),
+        (MovementRejection::NotIncoming.reason(), Code::MoreThanIncoming, Some("quantity")),
+        (MovementRejection::OutOfBounds.reason(), Code::LimitReached, Some("quantity")),
+        (MovementRejection::TooManyIncoming.reason(), Code::LimitReached, Some("reference")),
+    ];
+    if let Some((_, code, field)) = starts.into_iter().find(|row| reason.starts_with(row.0)) {
+        return (code, field.map(String::from));
+    }
+    if reason.ends_with("reports its levels") {
+        return (Code::ReadOnlyLocation, Some("location".into()));
+    }
+    let field = named_field(reason);
+    (if field.is_some() { Code::Invalid } else { Code::Rejected }, field)
+}
+
 fn result(id: String, outcome: MovementOutcome) -> MovementResult {
     let (word, reason) = match outcome {
         MovementOutcome::Applied => (MovementStatus::Applied, None),
         MovementOutcome::Duplicate => (MovementStatus::Duplicate, None),
-        MovementOutcome::Conflict => {
-            (MovementStatus::Conflict, Some("another movement with this id was applied".into()))
-        }
+        MovementOutcome::Conflict => (MovementStatus::Conflict, Some(ID_REUSED.into())),
         MovementOutcome::Rejected(reason) => (MovementStatus::Rejected, Some(reason)),
     };
     let why_codes = decode_optional(reason.as_deref());
+    let (code, field) = reason.as_deref().map(decode_rejection).unzip();
     MovementResult {
         id,
         outcome: word.into(),
+        code: code.map(Into::into),
+        field: field.flatten(),
         why: reason,
         why_codes,
         open_orders: None,

@@ -5,6 +5,7 @@ mod commands;
 mod conditions;
 mod config;
 mod demo;
+mod errors;
 mod examples;
 mod monitoring;
 mod outgoing;

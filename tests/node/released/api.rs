@@ -91,7 +91,12 @@ impl<'a> Parts<'a> {
         for (media_type, body) in entries(&message["content"]) {
             let name =
                 self.add(parent, &format!(" {media_type} "), self.found[parent].writer, false);
-            self.schema(&name, &body["schema"]);
+            // Releases up to 0.4 described a file as a list of numbers, although they sent and read its bytes.
+            if !media_type.ends_with("json") && body["schema"]["items"]["type"] == "integer" {
+                self.found.get_mut(&name).unwrap().types.insert("string".into());
+            } else {
+                self.schema(&name, &body["schema"]);
+            }
         }
     }
 
