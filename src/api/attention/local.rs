@@ -335,6 +335,7 @@ fn notes(admin: &AdminApi, name: &str) -> impl Iterator<Item = Condition> {
             ChannelWork::Failover => "/webhooks-moved",
             ChannelWork::Deliveries => "/deliveries",
             ChannelWork::Kits => "/kits",
+            ChannelWork::Stock => "/stock",
             ChannelWork::Tills => "/tills",
             ChannelWork::Locations => "/locations",
         };

@@ -35,17 +35,18 @@ impl OdooErp {
                 let marked = json!(["id", "in", [marks.planned.id, marks.finished.id]]);
                 let mut fields = move_fields(version);
                 fields.push("create_date");
-                let found = self.list("stock.move", &[json!("|"), recent, marked], &fields).await?;
+                let found =
+                    self.all_pages("stock.move", &[json!("|"), recent, marked], &fields).await?;
                 let marks = restore::confirmed(marks, &found);
                 (found, "product_id", marks)
             }
             ProbedList::Quantities => {
                 let fields = ["product_id", "quantity", "reserved_quantity", "write_date"];
-                (self.list("stock.quant", &[recent], &fields).await?, "product_id", None)
+                (self.all_pages("stock.quant", &[recent], &fields).await?, "product_id", None)
             }
             ProbedList::Products => {
                 let fields = ["default_code", "active", version.storable(), "write_date"];
-                (self.list("product.product", &[recent], &fields).await?, "id", None)
+                (self.all_pages("product.product", &[recent], &fields).await?, "id", None)
             }
             ProbedList::TillSales => {
                 let lines = self.odoo.changed_till_lines(since_ms).await?.into_iter();
@@ -73,7 +74,7 @@ impl OdooErp {
         Ok(sale.map(|sale| RecordMarks { sale, ..marks }))
     }
 
-    async fn list(
+    async fn all_pages(
         &self,
         model: &str,
         domain: &[Value],

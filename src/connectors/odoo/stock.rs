@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use base::clock;
 use bytes::Bytes;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::Odoo;
 use super::records::{id, named, records, since};

@@ -112,15 +112,10 @@ impl Engine {
         let is_same_url = former.is_some_and(|channel| is_at(&channel.definition));
         let is_same_shop = known.map_or(is_same_url, |old| is_moved || old.account == account);
         definition.shadow = !is_same_shop || former.is_none_or(|channel| channel.definition.shadow);
-        if !self.before_0_5() && !definition.fetches && !definition.pushes {
-            // A channel that only sends events has no catalogue, orders or quantities to read.
-            definition.shadow = false;
-        }
+        // A channel that only sends events has no catalogue, orders or quantities to read.
+        definition.shadow &= self.before_0_5() || definition.fetches || definition.pushes;
         let first = if definition.shadow { Stage::Catalogue } else { Stage::Done };
-        let stage = match known {
-            Some(old) if is_same_shop => old.stage,
-            _ => first,
-        };
+        let stage = known.filter(|_| is_same_shop).map_or(first, |old| old.stage);
         let opened = known.map_or(0, |old| old.opened);
         let opening_change =
             if is_same_shop { known.and_then(|old| old.opening_change) } else { None };

@@ -76,7 +76,7 @@ impl Data {
         let units = self.lasting_drift(compared);
         let is_due = match self.drifts.by_listing.get(id) {
             Some(drift) => drift.units != units && (units != 0 || compared.is_listed),
-            None => units != 0 && self.drifts.by_listing.len() < DRIFTS_MAX,
+            None => units != 0 && self.drifts.by_listing.entries().len() < DRIFTS_MAX,
         };
         is_due.then_some(units)
     }

@@ -383,7 +383,7 @@ fn kind(name: &str) -> Result<MovementKind, String> {
         "receipt" => Ok(MovementKind::Receipt),
         "adjustment" => Ok(MovementKind::Adjustment),
         "return" => Ok(MovementKind::Return),
-        "fulfilment" => Ok(MovementKind::Fulfilment),
+        "fulfilment" | "fulfillment" => Ok(MovementKind::Fulfilment),
         "transfer" => Ok(MovementKind::Transfer),
         "incoming" => Ok(MovementKind::Incoming),
         other => Err(format!("the kind {:?} is unknown", shortened(other))),

@@ -192,12 +192,12 @@ fn a_route_is_deducted_once() {
     let link = |id: u64, ends: (u64, u64), reserved: f64| {
         step(id, ends, 5.0, &json!({ "quantity": reserved, "move_dest_ids": [id + 1] }))
     };
-    let (pick, pack, ship) = ((STOCK, PACKING), (PACKING, PACKING), (PACKING, CUSTOMERS));
+    let (pick, wrap, ship) = ((STOCK, PACKING), (PACKING, PACKING), (PACKING, CUSTOMERS));
     for reserved in [0.0, 2.0, 5.0] {
         let pushed = json!({ "quantity": reserved, "location_final_id": CUSTOMERS });
         for moves in [
             vec![link(1, pick, reserved), link(2, ship, 0.0)],
-            vec![link(1, pick, reserved), link(2, pack, 0.0), link(3, ship, 0.0)],
+            vec![link(1, pick, reserved), link(2, wrap, 0.0), link(3, ship, 0.0)],
             vec![step(1, pick, 5.0, &pushed)],
             vec![link(1, (STOCK, INPUT), reserved), link(2, (INPUT, CUSTOMERS), 0.0)],
             vec![
