@@ -133,6 +133,9 @@ impl Engine {
             } else {
                 second_end
             });
+        } else if is_first && level.exact_on_hand() - compared.followed?.kept == row.units {
+            // Both agree, so earlier shipments have come back or have reached the ERP.
+            compared.end_pending(Millis::MAX);
         }
         let (own, mut followed) = (level.exact_on_hand(), compared.followed?);
         let surplus = own - row.units - compared.others_sum();

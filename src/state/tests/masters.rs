@@ -141,6 +141,8 @@ fn the_upgrade_keeps_rejections_and_shipments_and_lists_what_it_replaces() {
     disputed(&received).play("upgrade").poll(row).has(20, 20).lists(&[-5]);
     disputed(&received).decide("reject").play("upgrade").poll(row).has(25, 25).lists(&[-5]);
     disputed(&["sale MUG 3", "fulfilment MUG 3"]).play("upgrade").poll(row).has(17, 17).lists(&[]);
+    let came_back = ["wait 1m", "sale MUG 3", "fulfilment MUG 3", "receipt MUG 3"];
+    disputed(&came_back).play("upgrade").poll(row).has(20, 20).lists(&[]);
 }
 
 proptest! {
