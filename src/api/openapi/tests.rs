@@ -104,7 +104,7 @@ fn the_description_is_whole() {
 fn each_constraint_and_tag_finds_its_place() {
     let (mut api, mut unused) = (description(), openapi::constraints::entries());
     openapi::publish::visit_fields(&mut api, &mut |field, _| {
-        unused.retain(|entry| !field.is_in(entry))
+        unused.retain(|entry| !field.is_in(entry));
     });
     assert_eq!(unused, [""; 0]);
     let tagged = openapi::publish::operations(&mut api)
