@@ -55,15 +55,9 @@ impl CommandError {
 }
 
 /// The format of errors. It comes from the raw arguments, because clap returns none of an invalid command line.
+///
+/// Errors stay text with `--output json`, because scripts for release 0.4 read them.
 pub(super) fn requested_output(arguments: impl Iterator<Item = OsString>) -> Output {
-    let mut follows_flag = false;
-    for argument in arguments {
-        match argument.to_str() {
-            Some("--") => break,
-            Some("--json" | "--output=json" | "-o=json" | "-ojson") => return Output::Json,
-            Some("json") if follows_flag => return Output::Json,
-            other => follows_flag = matches!(other, Some("--output" | "-o")),
-        }
-    }
-    Output::Table
+    let mut flags = arguments.take_while(|argument| argument != "--");
+    if flags.any(|flag| flag == "--json") { Output::Json } else { Output::Table }
 }

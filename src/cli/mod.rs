@@ -261,7 +261,7 @@ struct NodeAddress {
     /// The output format.
     #[arg(long, short, value_enum, default_value_t = Output::Table, global = true)]
     output: Output,
-    /// Print results and errors as JSON, like --output json.
+    /// Print results and errors as JSON.
     #[arg(long, global = true)]
     json: bool,
     #[arg(skip)]

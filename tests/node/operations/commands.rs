@@ -27,7 +27,9 @@ async fn commands_report_new_skus_and_json_errors() {
     for group in ["stock", "kit", "queue", "drift", "user", "setting", "attention"] {
         fails(&format!("{group} show nothing --json"), 1, "not_found");
     }
-    fails("stock show --output json", 2, "usage");
+    fails("stock show --json", 2, "usage");
+    let text = command("stock get nothing --output json").ends(1, "").said;
+    assert!(text.starts_with("stockraft: "), "{text}");
 }
 
 // A script's first webhook to another member would get 503.
