@@ -95,6 +95,8 @@ pub struct ChangedRecord {
     pub products: BTreeSet<u64>,
     /// True if it belongs to the delivery of another channel's order.
     pub is_delivery: bool,
+    /// True for a movement that has changed the stock on hand.
+    pub is_finished: bool,
     /// Its content, in the ERP's format.
     pub fields: Value,
 }

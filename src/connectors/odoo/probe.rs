@@ -107,6 +107,7 @@ fn changed(mut fields: Value, product_field: &str) -> Option<ChangedRecord> {
         written: time::utc(fields.get("write_date")?.as_str()?).ok(),
         products: fields.get(product_field).and_then(id).into_iter().collect(),
         is_delivery: origin.and_then(OrderDelivery::order_of).is_some(),
+        is_finished: fields.get("state").and_then(Value::as_str) == Some("done"),
         fields,
     })
 }

@@ -367,7 +367,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let probe = erp.probe(ProbedList::Moves(self.database().marks), since).await?;
         self.check_probed(erp, polls.basis, probe.marks, &[]).await?;
         self.keep_together(page.records).await?;
-        let (changed, next) = (changed_products(&polls.moves, &probe.records), page.next);
+        let (mut changed, next) = (probe.records, page.next);
+        changed.retain(|record| polls.moves.is_news(record));
         let was_requested = |id: u64| match selection {
             StockSelection::Products(ids) => ids.contains(&id),
             StockSelection::Page { after, .. } => {

@@ -5,11 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::erp::ProductStock;
+use connectors::erp::{ChangedRecord, ProductStock};
 use state::erp::OnHand;
 use state::{Amount, Data, Millis};
 
 /// Readings in a row that may count as changing. The next one is taken as exact, or a busy product would never be set.
+/// A reading that crossed a finished movement is never exact, because that movement could count twice.
 const CROSSINGS_MAX: u32 = 3;
 
 /// The products of each SKU.
@@ -52,14 +53,17 @@ fn expects_units(data: &Data, channel: &str, sku: &str, location: &str) -> bool 
 }
 
 impl StockCache {
-    /// Replaces the readings of the requested products. Those in `changed` have moved meanwhile.
+    /// Replaces the readings of the requested products. The `movements` have changed meanwhile.
     pub(super) fn replace(
         &mut self,
         was_requested: impl Fn(u64) -> bool,
         found: BTreeMap<u64, ProductStock>,
         began: Millis,
-        changed: &BTreeSet<u64>,
+        movements: &[ChangedRecord],
     ) {
+        let changed: BTreeSet<&u64> = movements.iter().flat_map(|one| &one.products).collect();
+        let finished = movements.iter().filter(|one| one.is_finished);
+        let moved: BTreeSet<&u64> = finished.flat_map(|one| &one.products).collect();
         self.stale.retain(|id| !was_requested(*id));
         self.readings.retain(|id, _| !was_requested(*id) || found.contains_key(id));
         self.held.retain(|id| self.readings.contains_key(id));
@@ -69,7 +73,8 @@ impl StockCache {
                 last.may_have_vanished || !last.stock.recorded_at.is_subset(&stock.recorded_at)
             });
             let crossings = last.map_or(0, |last| last.crossings) + 1;
-            let is_changing = changed.contains(&id) && crossings <= CROSSINGS_MAX;
+            let is_changing =
+                moved.contains(&id) || (changed.contains(&id) && crossings <= CROSSINGS_MAX);
             let crossings = if is_changing { crossings } else { 0 };
             let reading =
                 ProductReading { stock, began, crossings, may_have_vanished, checked: None };
@@ -211,7 +216,7 @@ mod tests {
     #[test]
     fn a_busy_product_is_summed_with_its_siblings_and_is_set_at_last() {
         let (state, mut cache) = (State::current(), StockCache::default());
-        let mut read = |id: u64, changed: &BTreeSet<u64>| {
+        let mut read = |id: u64, changed: &[ChangedRecord]| {
             let row = OnHand {
                 listing: id.to_string(),
                 sku: Some("MUG".into()),
@@ -224,9 +229,16 @@ mod tests {
             let row = cache.fresh_rows(state.data(), "erp", true).remove(&7).unwrap().remove(0);
             (row.units.floor(), row.free.unwrap().is_changing)
         };
-        assert_eq!(read(1, &BTreeSet::new()), (1, false));
+        assert_eq!(read(1, &[]), (1, false));
+        let moves = |is_finished: bool| {
+            [ChangedRecord { products: [2].into(), is_finished, ..ChangedRecord::default() }]
+        };
         for is_changing in [true, true, true, false, true] {
-            assert_eq!(read(2, &BTreeSet::from([2])), (2, is_changing));
+            assert_eq!(read(2, &moves(false)), (2, is_changing));
         }
+        for _ in 0..=CROSSINGS_MAX {
+            assert_eq!(read(2, &moves(true)), (2, true), "a receipt would count twice");
+        }
+        assert_eq!(read(2, &moves(false)), (2, false));
     }
 }
