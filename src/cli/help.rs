@@ -72,7 +72,7 @@ fn summary(command: &Command, indent: usize) -> String {
     for word in about.split_whitespace().map(String::from).chain(aliases) {
         match lines.last_mut() {
             Some(line) if indent + line.len() + word.len() < COLUMNS => {
-                line.extend([" ", word.as_str()])
+                line.extend([" ", word.as_str()]);
             }
             _ => lines.push(word),
         }
