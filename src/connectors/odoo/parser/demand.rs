@@ -24,7 +24,7 @@ pub(super) fn by_move(
         moves.iter().filter_map(|(id, one)| Some((*id, RouteStep::read(one, settings)?))).collect();
     let mut taken: BTreeMap<u64, f64> = steps.iter().map(|(id, step)| (*id, step.units)).collect();
     let leaving = steps.iter().filter(|(_, step)| step.leaves);
-    let mut awaited: BTreeMap<u64, f64> =
+    let mut expected: BTreeMap<u64, f64> =
         leaving.map(|(id, step)| (*id, step.units - step.reserved)).collect();
     for (id, step) in &steps {
         let mut supply = step.units;
@@ -34,7 +34,7 @@ pub(super) fn by_move(
             {
                 continue;
             }
-            let missing = awaited.entry(next).or_default();
+            let missing = expected.entry(next).or_default();
             let shared = supply.min(*missing);
             *missing -= shared;
             supply -= shared;
