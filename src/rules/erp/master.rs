@@ -209,11 +209,13 @@ impl Engine {
         let Reading { mut compared, correction, counted, replaces } = reading;
         let (channel, sku, now) = (id.channel(), id.sku.as_str(), work.stamp.now);
         if let Some(at) = counted {
+            if correction != 0 {
+                self.release_unfound(work, sku, location, Evidence::Count(at));
+            }
             let (single, is_timed) = (LevelCount::single(work.stamp), self.is_count_timed(channel));
             let at = at.max(self.data.standing_count(sku, location).map_or(0, |count| count.at));
             let count = if is_timed { LevelCount { at, is_timed, ..single } } else { single };
             self.add_count(sku, location, count);
-            self.release_unfound(work, sku, location, Evidence::Count(at));
         }
         let (cause, reason) = counted.map_or_else(
             || (alloc::format!("{channel}:stock"), "the ERP reports this quantity"),
@@ -265,8 +267,8 @@ impl Engine {
             let mut unknown = (row.units - free.units - listed).positive();
             if unknown > 0 {
                 let committed = self.committed_with_erp(sku, &row.location);
-                // An order stays open in the ERP while its shipment is pending.
-                unknown = (unknown - committed + compared.others_sum()).positive();
+                let shipped = self.pending_with_erp(sku, &row.location, &compared);
+                unknown = (unknown - committed - shipped).positive();
                 free.other += unknown.min(ordered.remainders);
             }
             listed + unknown

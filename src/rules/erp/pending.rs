@@ -11,7 +11,7 @@ use stored::erp::master::PendingShipment;
 
 use crate::ledger::{Comparison, MovementKind};
 use crate::machine::Engine;
-use crate::order::{Order, OrderId, OrderLine};
+use crate::order::{Order, OrderId, OrderLine, OrderSet};
 use crate::stock::booking::NewMovement;
 use crate::{Amount, Id, Millis};
 
@@ -64,6 +64,23 @@ impl Engine {
         self.data.level(sku, location)?.followed()?;
         let mut level = self.stock_mut(sku).levels.entry(location);
         level.compared.as_deref_mut().map(change)
+    }
+
+    /// The pending shipments of a level whose orders the ERP has, and so counts as demand.
+    pub(super) fn pending_with_erp(
+        &self,
+        sku: &str,
+        location: &str,
+        compared: &Comparison,
+    ) -> Amount {
+        let ended_through = compared.followed.unwrap_or_default().ended_through;
+        let orders = self.orders_in(OrderSet::PendingOf(sku)).map(|(_, order)| order.get());
+        let in_erp = orders
+            .filter(|order| order.same_sale.iter().any(|copy| copy.channel == compared.channel));
+        let all = in_erp.flat_map(|order| order.pending_shipments);
+        let own =
+            all.filter(|one| one.sku == sku && one.location == location && one.at > ended_through);
+        own.map(|shipment| shipment.amount).sum()
     }
 
     /// Makes the readings of a level that began earlier stale.

@@ -36,6 +36,8 @@ pub enum OrderSet<'a> {
     Differing,
     /// Orders with a [one-sided](Order::one_sided) shipment or cancellation.
     OneSided,
+    /// Orders with copies and a [pending shipment](Order::pending_shipments) of this SKU.
+    PendingOf(&'a str),
     /// Orders with committed units that a sum of a channel has drawn from a location.
     Drawn {
         channel: &'a str,
@@ -69,6 +71,7 @@ impl OrderSet<'_> {
             Self::Differing => (6, ""),
             Self::OneSided => (7, ""),
             Self::OpenAtChannel(name) => (8, name),
+            Self::PendingOf(sku) => (9, sku),
             Self::Drawn { channel, site, sku, location } => {
                 return hash_of(&[channel, site, sku, location]);
             }
@@ -128,6 +131,8 @@ fn sets(channel: &str, order: &Order) -> BTreeSet<u64> {
     let mut sets: BTreeSet<u64> = numbers.map(|number| OrderSet::Naming(number).hash()).collect();
     sets.extend(order.differs_from_copies.then(|| OrderSet::Differing.hash()));
     sets.extend(order.one_sided().map(|_| OrderSet::OneSided.hash()));
+    let pending = order.pending_shipments.iter().filter(|_| !order.same_sale.is_empty());
+    sets.extend(pending.map(|shipment| OrderSet::PendingOf(&shipment.sku).hash()));
     if let Some(delivery) = &order.delivery {
         sets.extend(delivery.is_due().then(|| OrderSet::Undelivered.hash()));
         sets.extend(delivery.waits.as_ref().map(|_| OrderSet::DeliveryWaits.hash()));

@@ -107,8 +107,12 @@ fn an_unknown_order_is_off_sale_after_two_polls() {
 // The ERP still has the units of an order that a shop has shipped, and has reserved them.
 #[test]
 fn a_shipment_that_the_erp_lacks_is_deducted_once() {
-    let mut erp = Warehouse::new();
+    let mut erp = Warehouse::of_release_0_4();
     erp.play("sale MUG 3").play("fulfilment MUG 3");
+    erp.poll("MUG*20 free=17").poll("MUG*20 free=17").has(17, 17);
+    let mut erp = Warehouse::new();
+    erp.tell("shop", "order 1 NOW L1=MUG*3+shipped:3")
+        .tell("erp", "sale S1 NOW marked of=1 L1=MUG*3");
     erp.poll("MUG*20 free=17").poll("MUG*20 free=17").has(17, 17);
 }
 

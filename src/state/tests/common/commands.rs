@@ -488,6 +488,11 @@ fn derived_command(taste: Taste) -> BoxedStrategy<Command> {
         8 => derived(taste),
         4 => (channel(), derived(taste)).prop_map(move |(channel, fact)| event(channel, fact)),
         2 => derived(taste).prop_map(move |fact| event(ERP, Fact::Erp(fact))),
+        1 => (0..30).prop_map(move |units| {
+            let row = format!("MUG*{units}");
+            event(ERP, super::erp::free(Millis::MAX, &row, &[&format!("free={}", units / 2)]))
+        }),
+        1 => any::<bool>().prop_map(|accept| Command::Decide { drift: 0, accept }),
         2 => derived(taste).prop_map(super::ask),
         4 => derived(taste).prop_map(|step| Command::Change { step, token: None }),
         1 => (channel(), derived(taste))

@@ -43,6 +43,7 @@ pub fn fit(node: &Node, mut command: Command) -> Command {
             fill(through, 1 + node.index % 3);
         }
         Command::Change { step: ChangeStep::Undo(change), .. } => fill(change, newest_change()),
+        Command::Decide { drift, .. } => fill(drift, data.drifts.last()),
         Command::DecideAll(decision) => fill(&mut decision.through, data.drifts.last()),
         Command::Report { checkpoint, .. } => {
             fill(checkpoint, data.checkpoints.keys().next_back().copied().unwrap_or(0));
@@ -71,7 +72,6 @@ pub fn fit(node: &Node, mut command: Command) -> Command {
         | Command::Resume { .. }
         | Command::PushNow { .. }
         | Command::Reconcile { .. }
-        | Command::Decide { .. }
         | Command::ReportVersion { .. }
         | Command::PutPlaces { .. }
         | Command::Read { .. }

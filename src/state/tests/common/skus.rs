@@ -81,9 +81,11 @@ fn row(node: &Node, what: &str, sku: String, rest: &[&str]) -> (ChangeKind, Chan
             (ChangeKind::Movements, ChangeRows::Movements(vec![request]))
         }
         "count" => {
-            let difference = units() - node.state.data().level(&sku, "main").unwrap().on_hand;
+            let before = node.state.data().level(&sku, "main").unwrap();
+            let (difference, seen) =
+                (units() - before.on_hand, before.count.map_or(0, |count| count.index));
             let at = rest.get(1).map(|time| super::START + super::words::duration(time));
-            let level = CountedLevel { id, sku, location, difference, seen: 0, at };
+            let level = CountedLevel { id, sku, location, difference, seen, at };
             (ChangeKind::Levels, ChangeRows::Levels(vec![level]))
         }
         "name" => {

@@ -182,12 +182,14 @@ fn count_in_erp(ledger: &mut Warehouse, version: u64) {
     }
 }
 
-// A late shipment would come off twice, and the ERP's count would overrule a newer one.
+// A late shipment would come off twice. A newer count here stands only if the ERP is not the master.
 #[test]
 fn the_count_of_an_erp_has_its_time() {
-    for newer in [None, Some(6)] {
+    for (pushes, newer, on_hand) in
+        [(false, None, 7), (false, Some(6), 7), (true, None, 7), (true, Some(6), 6)]
+    {
         let mut ledger = counted(Node::default());
-        let definition = Definition { pushes: false, ..Definition::new("odoo", "main") };
+        let definition = Definition { pushes, shadow: pushes, ..Definition::new("odoo", "main") };
         ledger.apply(Command::PutChannel { name: "erp".into(), definition });
         let (shipped, at) = (ledger.moment(), ledger.moment());
         if let Some(units) = newer {
@@ -195,7 +197,7 @@ fn the_count_of_an_erp_has_its_time() {
         }
         count_in_erp(&mut ledger, at);
         ledger.order(shipped, &[("MUG", 2)], true);
-        assert_mugs(&ledger, newer.unwrap_or(7));
+        assert_mugs(&ledger, on_hand);
     }
 }
 
