@@ -115,10 +115,12 @@ pub fn read<T: AsRef<[u8]>>(
             places.entry((sale.product, location.as_str())).or_default().sell(sale);
         }
     }
+    // Concurrent transactions can leave a quant with a reservation that no move has. It is no demand.
+    let mut is_demand_known = matches!(lists.deduction, Deduction::Demand(_));
     for one in &moves {
         let taken = id(one).ok().and_then(|id| demands.get(&id).copied());
         // The reservation of a move that cannot be read is in its quants, and so not free either.
-        let _ = add_move(&mut places, one, taken, &by_id, settings);
+        is_demand_known &= add_move(&mut places, one, taken, &by_id, settings).is_ok();
     }
     let locations: BTreeSet<&String> = settings.locations.values().collect();
     let mut rows = Vec::new();
@@ -128,7 +130,8 @@ pub fn read<T: AsRef<[u8]>>(
         for location in &locations {
             let stock = places.remove(&(id, location.as_str())).unwrap_or_default();
             let (listing, sku, location) = (id.to_string(), sku.clone(), (*location).clone());
-            let (units, free) = (bounded(stock.on_hand), Some(stock.free(is_archived)));
+            let (units, free) =
+                (bounded(stock.on_hand), Some(stock.free(is_archived, is_demand_known)));
             rows.push(OnHand { listing, sku, location, units, free });
         }
     }
@@ -272,9 +275,13 @@ impl<'a> PlaceStock<'a> {
         }]))
     }
 
-    fn free(self, is_archived: bool) -> FreeStock {
+    fn free(self, is_archived: bool, is_demand_known: bool) -> FreeStock {
         let expired: f64 = self.expired.values().map(|units| units.max(0.0)).sum();
-        let taken = if self.demand > 0.0 { self.demand.max(self.reserved) } else { self.reserved };
+        let taken = if is_demand_known || self.demand > self.reserved.max(0.0) {
+            self.demand
+        } else {
+            self.reserved
+        };
         let units = bounded(self.on_hand - taken - self.sold - expired).positive();
         let mut free = FreeStock {
             units,

@@ -182,6 +182,8 @@ fn a_master_deducts_unreserved_demand() {
     assert_eq!(free(&quants, &moves, true), pushed);
     let master = FreeStock { units: 19.into(), promised: vec![open(1, "WH/1", 7)], ..pushed };
     assert_eq!(unpromised(&quants, &moves), master);
+    // Odoo 19 kept a reservation after a validation that overlapped a sale.
+    assert_eq!(unpromised(&[(24.0, 1.0)], &[]).units, 24);
     let negative = unpromised(&[(-4.0, 0.0)], &moves);
     assert_eq!((negative.units.floor(), negative.promised_units()), (0, 7));
 }
