@@ -236,7 +236,8 @@ impl Engine {
         };
         // The units are within the bounds of a level.
         let _ = self.record_difference(work, &movement);
-        if counted.is_some() || !self.data.is_counted(sku, location) {
+        let level = self.data.level(sku, location).unwrap_or_default();
+        if counted.is_some() || !level.is_counted || level.followed().is_none() {
             // A negative quantity counts too. Otherwise the shops would keep their own numbers.
             self.stock_mut(sku).levels.entry(location).is_counted = true;
             self.count_in(work, sku, location);

@@ -61,7 +61,8 @@ impl Data {
             && !listing.removing
             && listing.push.error().is_none()
             && sources.first().is_some_and(|at| !at.is_empty());
-        let has_erp = stock.listings.keys().any(|key| self.shows_on_hand(key.channel()));
+        let has_erp = stock.listings.keys().any(|key| self.shows_on_hand(key.channel()))
+            || sources.iter().any(|at| self.master_of(sku, at).is_some());
         let is_received =
             listing.range.shown_with_drafts() == Some(self.available_in(sku, sources));
         let is_open = stock.levels.iter().all(|(at, level)| {

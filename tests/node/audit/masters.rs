@@ -71,7 +71,8 @@ async fn an_audit_of_a_shop_reads_fba_and_wfs() {
         let (node, location) = (seller.node(), format!("{}/{place}", kind.as_str()));
         let mirrored =
             async || node.get("/v1/stock/MUG").await["locations"][&location]["on_hand"].clone();
-        seller.book("adjustment", &["MUG"], 2).await;
+        seller.book("receipt", &["MUG"], 1).await;
+        seller.book("adjustment", &["MUG"], 1).await;
         seller.shops[1].set_warehoused("MUG", 10);
         channel(node, &format!("reconcile {}", kind.as_str())).await;
         until_true("the marketplace's stock is read", async || mirrored().await == 10).await;
