@@ -16,7 +16,7 @@
 
 use alloc::string::String;
 
-use super::{FreeStock, OnHand};
+use super::OnHand;
 use crate::channel::Channel;
 use crate::channel::connections::Stage;
 use crate::ledger::{Comparison, ErpLevel, Level, LevelCount, MovementKind};
@@ -46,6 +46,15 @@ fn drift_id(channel: &str, sku: &str, location: &str) -> ListingId {
 /// The time up to which pending shipments are overdue. Those that await delivery orders never are.
 const fn overdue_through(erp: &Channel, now: Millis) -> Millis {
     if erp.erp.delivers { 0 } else { now.saturating_sub(DAY_MS) }
+}
+
+/// The amount to block. Reserved and expired units stay blocked although orders lack them. Other demand gives way.
+fn to_block(level: &Level, erp: &ErpLevel) -> Amount {
+    let uncommitted = level.exact_on_hand() - level.exact_committed();
+    // A reading that crossed a movement is only a cap, so that the movement is not deducted again.
+    let cap = erp.free.units + level.followed().unwrap_or_default().kept;
+    let demand = if erp.free.is_changing { erp.excess.max(uncommitted - cap) } else { erp.excess };
+    demand.min(uncommitted).max(erp.free.taken().min(erp.blocked)).positive()
 }
 
 impl Data {
@@ -259,34 +268,29 @@ impl Engine {
         let level = self.data.level(sku, &row.location).unwrap_or_default();
         let last = level.erp.as_deref().cloned();
         let Some(mut free) = row.free.clone() else { return last };
-        let compared = level.compared_with(channel).cloned().unwrap_or_default();
-        let uncommitted = level.exact_on_hand() - level.exact_committed();
+        if !is_exact {
+            let mut next = last.clone().unwrap_or_default();
+            next.channel = channel.into();
+            let was_capped = core::mem::replace(&mut next.free.is_changing, true);
+            next.free.units = free.units;
+            next.blocked = to_block(&level, &next);
+            return if was_capped || next.blocked > level.blocked() { Some(next) } else { last };
+        }
         let ordered = free.ordered.take().unwrap_or_default();
         self.drop_recorded_moves(channel, &mut free);
-        let excess = if is_exact {
-            let listed = free.taken() + free.archived + free.promised_units();
-            let mut unknown = (row.units - free.units - listed).positive();
-            if unknown > 0 {
-                let committed = self.committed_with_erp(sku, &row.location);
-                let shipped = self.pending_with_erp(sku, &row.location, &compared);
-                unknown = (unknown - committed - shipped).positive();
-                free.other += unknown.min(ordered.remainders);
-            }
-            listed + unknown
-        } else {
-            let excess = uncommitted - free.units - compared.followed.unwrap_or_default().kept;
-            if excess <= level.blocked() {
-                return last;
-            }
-            let incoming = last.iter().flat_map(|last| &last.free.incoming).cloned().collect();
-            free = FreeStock { incoming, is_changing: false, ..free };
-            excess
-        };
-        // Reserved and expired units are missing for orders. Other demand gives way to them.
-        let taken = free.taken().min(level.exact_on_hand());
-        let blocked = taken.max(excess.min(uncommitted)).positive();
+        let listed = free.taken() + free.archived + free.promised_units();
+        let mut unknown = (row.units - free.units - listed).positive();
+        if unknown > 0 {
+            let compared = level.compared_with(channel).cloned().unwrap_or_default();
+            let committed = self.committed_with_erp(sku, &row.location);
+            let shipped = self.pending_with_erp(sku, &row.location, &compared);
+            unknown = (unknown - committed - shipped).positive();
+            free.other += unknown.min(ordered.remainders);
+        }
+        let (blocked, excess) = (level.exact_on_hand().positive(), listed + unknown);
         let mut next =
             ErpLevel { channel: channel.into(), free, blocked, excess, unexplained_since: None };
+        next.blocked = to_block(&level, &next);
         if next.unexplained() > 0 {
             let since = last.and_then(|last| last.unexplained_since);
             next.unexplained_since = since.or(Some(self.data.now));
@@ -299,8 +303,7 @@ impl Engine {
         let Some(stock) = self.data.stock.get(sku).filter(|_| self.has_master()) else { return };
         let changes = stock.levels.iter().filter_map(|(location, level)| {
             let erp = level.erp.as_deref().filter(|_| level.followed().is_some())?;
-            let uncommitted = level.exact_on_hand() - level.exact_committed();
-            let blocked = erp.excess.min(uncommitted).max(erp.free.taken().min(erp.blocked));
+            let blocked = to_block(&level, erp);
             (blocked != erp.blocked).then(|| (location, ErpLevel { blocked, ..erp.clone() }))
         });
         for (location, next) in changes.collect::<alloc::vec::Vec<_>>() {

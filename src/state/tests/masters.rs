@@ -88,7 +88,8 @@ fn a_reading_that_crossed_a_movement_only_lowers_offers() {
     let mut erp = Warehouse::new();
     erp.poll("MUG*30 free=30 changing").has(20, 20).moved("M1", "receipt", 10, "").has(30, 30);
     erp.moved("M2", "adjustment", -5, "").tell("erp", "free v1s MUG*30 free=30").has(25, 25);
-    erp.poll("MUG*21 free=21 changing").has(25, 21).poll("MUG*21 free=21").has(21, 21);
+    erp.poll("MUG*21 free=21 changing").has(25, 21).moved("M3", "adjustment", -4, "").has(21, 21);
+    erp.poll("MUG*21 free=21").has(21, 21);
 }
 
 #[test]

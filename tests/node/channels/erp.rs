@@ -249,8 +249,8 @@ async fn vanished_stock_is_held_until_it_returns_or_is_confirmed() {
         async |node: &Node| node.get(STATUS).await.to_string().contains("erp_stock_vanished");
     is_blind.store(true, Ordering::SeqCst);
     until_true("it is held", async || is_held(node).await).await;
-    sender.shift(MoveKind::Scrap, "MUG", 1).unwrap();
-    reaches(node, "on_hand", 29).await;
+    sender.shift(MoveKind::Receipt, "MUG", 1).unwrap();
+    reaches(node, "on_hand", 31).await;
     is_blind.store(false, Ordering::SeqCst);
     until_true("it is back", async || !is_held(node).await).await;
 
@@ -258,7 +258,7 @@ async fn vanished_stock_is_held_until_it_returns_or_is_confirmed() {
     is_blind.store(true, Ordering::SeqCst);
     node.start().await;
     until_true("it is held after a restart", async || is_held(node).await).await;
-    assert_eq!(node.get("/v1/stock/MUG").await["available"], 29);
+    assert_eq!(node.get("/v1/stock/MUG").await["available"], 31);
     run(node, &["channel", "count", "erp"]).await.unwrap();
     reaches(node, "on_hand", 0).await;
     until_true("it is confirmed", async || !is_held(node).await).await;
