@@ -310,8 +310,8 @@ fn an_old_shipped_order_adds_only_its_new_returns() {
 #[test]
 fn a_master_ends_the_first_counts_of_all_shops() {
     let node = play(
-        "SHOPS; channel erp main kind=odoo silent; map MUG a; wait 1s; map MUG b; sync a MUG 12; sync b MUG 12; wait 11s; \
-         looked b 0s; map MUG erp=MUG; deliver erp 1 | on-hand v12s MUG*7",
+        "SHOPS; channel erp main kind=odoo silent; map MUG a; wait 1s; map MUG a b; sync a MUG 12; sync b MUG 12; wait 11s; \
+         looked b 0s; map MUG a b erp=MUG; deliver erp 1 | on-hand v12s MUG*7",
     );
     assert_eq!([available(&node), target(&node, "a"), target(&node, "b")], [7; 3]);
 }

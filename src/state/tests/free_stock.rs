@@ -112,7 +112,7 @@ fn a_shipment_that_the_erp_lacks_is_deducted_once() {
     erp.poll("MUG*20 free=17").poll("MUG*20 free=17").has(17, 17);
     let mut erp = Warehouse::new();
     erp.tell("shop", "order 1 NOW L1=MUG*3+shipped:3")
-        .tell("erp", "sale S1 NOW marked of=1 L1=MUG*3");
+        .tell("erp", "sale S1 NOW marked of=1 ordered:MUG*3 L1=MUG*3");
     erp.poll("MUG*20 free=17").poll("MUG*20 free=17").has(17, 17);
 }
 

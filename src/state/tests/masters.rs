@@ -79,7 +79,9 @@ fn an_unknown_order_and_one_that_the_erp_lacks_add_up() {
 #[test]
 fn a_copy_that_precedes_its_original_is_no_oversell() {
     let mut erp = Warehouse::new();
-    erp.tell("erp", "sale S1 NOW marked of=1 L1=MUG*20").poll("MUG*20 free=0").has(20, 0);
+    erp.tell("erp", "sale S1 NOW marked of=1 ordered:MUG*20 L1=MUG*20")
+        .poll("MUG*20 free=0")
+        .has(20, 0);
     erp.tell("shop", "order 1 NOW L1=MUG*20").has(20, 0).poll("MUG*20 free=0").has(20, 0);
 }
 
@@ -171,7 +173,7 @@ proptest! {
                     *in_erp = (*in_erp + 1).min(2);
                     let out = if *in_erp == 2 { format!("out:M{n}=L1*1") } else { String::new() };
                     let (name, origin) = if delivers { ("stockraft/shop/", "delivery") } else { ("S", "marked") };
-                    erp.tell("erp", &format!("sale {name}{number} NOW {origin} of={number} from=shop L1=MUG*1 {out}"));
+                    erp.tell("erp", &format!("sale {name}{number} NOW {origin} of={number} from=shop ordered:MUG*1 L1=MUG*1 {out}"));
                 }
                 _ => {
                     received += 1;

@@ -11,11 +11,13 @@ async fn ask(node: &Node, http: &Http, authorization: Option<&str>) -> Answer {
     http.request(node.admin(), "GET", "/cluster/status", &headers, "".into()).await.unwrap()
 }
 
-/// Everything in an answer except the time.
+/// Everything in an answer except the time and the request id.
 fn shown(response: &Answer) -> (u16, Vec<(String, String)>, String) {
-    let headers = response.headers.iter().filter(|(name, _)| *name != "date");
+    let id = response.headers["request-id"].to_str().unwrap();
+    let headers =
+        response.headers.iter().filter(|(name, _)| *name != "date" && *name != "request-id");
     let headers = headers.map(|(name, value)| (name.to_string(), value.to_str().unwrap().into()));
-    (response.status, headers.collect(), response.text())
+    (response.status, headers.collect(), response.text().replace(id, ""))
 }
 
 // If answers differed, they would show how close a guess was. Without a limit on guesses, a short token could be
