@@ -69,7 +69,7 @@ impl RequestBody {
         if !error.is_data() {
             return Err(Problem::bad_request(format!("the body is no JSON: {error}")));
         }
-        if let Some(body) = self.with_integers(&error) {
+        if let Some(body) = self.with_integers() {
             return body.parse();
         }
         // Tracking the path allocates for each key, so only a wrong body pays for it.
@@ -78,11 +78,8 @@ impl RequestBody {
         Err(invalid_body(&error, tracked.as_ref().map(serde_path_to_error::Error::path)))
     }
 
-    /// The body with `2` for each `2.0`, if that may fix the error. Both are integers in JSON Schema.
-    fn with_integers(&self, error: &serde_json::Error) -> Option<Self> {
-        if !error.to_string().starts_with("invalid type: floating point") {
-            return None;
-        }
+    /// The body with `2` for each `2.0`, if it has any. Both are integers in JSON Schema.
+    fn with_integers(&self) -> Option<Self> {
         let mut body: Value = serde_json::from_slice(&self.0).ok()?;
         (convert_whole_numbers(&mut body) > 0).then(|| Self(body.to_string().into()))
     }
