@@ -182,11 +182,8 @@ impl Engine {
             return;
         };
         self.review_late_sales(work, id, before, unseen);
-        if unseen > 0 && self.logs_writes(channel) {
-            // No push through the plugin overwrites a sale, so an earlier reading included these.
-            self.change_listing(id, |listing| {
-                listing.discrepancy.unexplained_mut().explain_missed_restock(unseen, now);
-            });
+        if self.logs_writes(channel) {
+            self.review_missed_restock(id, before, unseen);
         }
         let is_new = |found: &Difference| {
             found.since == now && !before.discrepancy.unexplained().found().contains(found)

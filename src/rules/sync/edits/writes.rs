@@ -8,7 +8,7 @@ use super::EditMode;
 use crate::Millis;
 use crate::command::{ListingSpec, StockWrite, WriteOrigin};
 use crate::limits::{
-    DAY_MS, ECHO_WITHIN_MS, QUANTITY_MAX, SAME_DELIVERY_WITHIN_MS, SETTING_KEEP_MS,
+    DAY_MS, ECHO_WITHIN_MS, QUANTITY_MAX, SAME_DELIVERY_WITHIN_MS, SECOND_MS, SETTING_KEEP_MS,
 };
 use crate::listing::{AcceptedEdit, Edit, EditUncertainty, Listing, ListingId, Trace};
 use crate::machine::{Engine, Work};
@@ -16,6 +16,9 @@ use crate::sync::drift::Drift;
 
 /// The plugin deletes writes of this age from its log.
 const LOG_KEEP_MS: Millis = 3 * DAY_MS;
+
+/// The assumed error of a write's time.
+const CLOCK_ERROR_MS: Millis = 5 * SECOND_MS;
 
 /// The edit from `old` to `new`. A negative quantity reads as 0, so its units count as masked.
 fn edit_between(old: i64, new: i64, found_at: Millis) -> Edit {
@@ -44,6 +47,18 @@ fn may_be_recorded(listing: &Listing, at: Millis, polled_through: Millis, now: M
     listing.discrepancy.traces().recent(now).any(
         |(trace, _)| matches!(trace, Trace::Accepted(edit) if !edit.is_exact && at <= edit.found_at),
     )
+}
+
+/// Returns true if the only open restock is a reported write that no reading or push has met yet.
+fn awaits_reported_raise(listing: &Listing, now: Millis) -> bool {
+    let restocked = listing.range.open().restocked;
+    listing.range.unanswered().is_none()
+        && listing.discrepancy.traces().recent(now).any(|(trace, _)| {
+            let Trace::Accepted(edit) = trace else { return false };
+            edit.is_exact
+                && edit.units == restocked
+                && listing.known_at() + CLOCK_ERROR_MS < edit.found_at
+        })
 }
 
 impl Engine {
@@ -84,6 +99,23 @@ impl Engine {
     /// Returns true if a shop's plugin logs its writes.
     pub(super) fn logs_writes(&self, channel: &str) -> bool {
         !self.before_0_5() && self.data.protection(channel).logs_writes()
+    }
+
+    /// Explains the restocked units that readings lacked. `unseen` sold units were not found gone.
+    pub(super) fn review_missed_restock(&mut self, id: &ListingId, before: &Listing, unseen: i64) {
+        let now = self.data.now;
+        if awaits_reported_raise(before, now) {
+            // The raise would otherwise hide an unlogged decrease.
+            self.change_listing(id, |listing| {
+                listing.discrepancy.unexplained_mut().confirm_restock(now);
+            });
+        }
+        if unseen > 0 {
+            // No push through the plugin overwrites a sale, so an earlier reading included these.
+            self.change_listing(id, |listing| {
+                listing.discrepancy.unexplained_mut().explain_missed_restock(unseen, now);
+            });
+        }
     }
 
     /// Remembers an accepted drift, so that a late report of its writes does not count again.

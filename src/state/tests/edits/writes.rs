@@ -146,6 +146,20 @@ fn a_second_write_for_an_order_is_asked_about_however_late_it_is_read() {
     assert_eq!((shops.available(), shops.shown()), (8, [6; 2]));
 }
 
+#[test]
+fn a_logged_increase_hides_no_unlogged_decrease() {
+    for unlogged in [7, 9] {
+        let mut shops = Shops::paired();
+        shops.overwrite(0, unlogged);
+        shops.write(0, 15, Person);
+        shops.rest();
+        assert_eq!(shops.drifts(), [(unlogged - 10, Some(EditUncertainty::Unlogged))]);
+        assert_eq!(shops.shown(), [15; 2]);
+        shops.decide(true);
+        shops.assert(15, &[]);
+    }
+}
+
 // The logged delivery would hide the breakage that the log has lost.
 #[test]
 fn a_gap_in_the_log_creates_no_stock() {

@@ -195,6 +195,15 @@ impl Unexplained {
         });
     }
 
+    /// Treats the restocked units that the reading at `now` lacked as gone, because the restock is certain.
+    pub fn confirm_restock(&mut self, now: Millis) {
+        for found in &mut self.0 {
+            if found.origin == DifferenceOrigin::SkippedRestock && found.since == now {
+                found.origin = DifferenceOrigin::Order;
+            }
+        }
+    }
+
     /// Adds units that a push took off sale, and that an unpaid order may hold nevertheless.
     pub fn add_uncertain_lowering(&mut self, units: i64, now: Millis) {
         self.add_missing(units, now, limits::SETTING_KEEP_MS, DifferenceOrigin::UnpaidOrder);
