@@ -56,6 +56,8 @@ pub struct WebhookReport {
     pub punctuality: Punctuality,
     /// The median delay of the newest webhooks; `None` if none came.
     pub delay_ms: Option<Millis>,
+    /// The time of the newest webhook about an order, since this node started.
+    pub last_received_ms: Option<Millis>,
     /// Authentic webhooks that could not be read, repetitions included.
     pub unreadable: u64,
     /// The state of their way to the nodes.
@@ -246,6 +248,7 @@ impl ChannelDelays {
         WebhookReport {
             punctuality,
             delay_ms,
+            last_received_ms: self.last_received_ms,
             unreadable: self.unreadable,
             path: self.path,
             has_missed_sale: now < self.missed_until,

@@ -120,6 +120,8 @@ impl AllowedCalls {
 pub(super) struct QuickPolls {
     kind: ChannelKind,
     has_polls_only: bool,
+    /// The time since which this poller knows the channel's `webhook_url`. An earlier webhook may have used another.
+    address_since: Option<Millis>,
     /// Time between two quick polls while webhooks are late; `None` if only unreadable webhooks start one.
     interval: Option<Duration>,
     /// The same while webhooks go to a lost node, and while they may.
@@ -158,6 +160,7 @@ impl QuickPolls {
         Self {
             kind: channel.kind,
             has_polls_only: channel.has_polls_only(),
+            address_since: channel.webhook_url.is_some().then_some(now),
             interval: quick_interval(channel, channel.has_polls_only()),
             while_unsubscribed: quick_interval(channel, true),
             while_broken: outage_interval(channel),
@@ -200,9 +203,13 @@ impl QuickPolls {
     /// The time between quick polls, if there are any now, and its reason.
     fn interval_now(
         &self,
-        WebhookReport { punctuality, path, has_events, is_unsubscribed, .. }: WebhookReport,
+        webhooks: WebhookReport,
         allowed: AllowedCalls,
     ) -> (Option<Duration>, &'static str) {
+        let WebhookReport { punctuality, path, has_events, is_unsubscribed, .. } = webhooks;
+        let is_unproven = self
+            .address_since
+            .is_some_and(|since| webhooks.last_received_ms.is_none_or(|at| at < since));
         let delay = self.kind.webhooks.delay;
         let (requested, reason) = match (self.interval, punctuality) {
             _ if self.every.is_zero() => (None, "poll.every is 0"),
@@ -230,6 +237,7 @@ impl QuickPolls {
             (interval, Punctuality::Unknown) if delay == WebhookDelay::OftenLate => {
                 (interval, "webhooks have not proved prompt yet")
             }
+            (interval, _) if is_unproven => (interval, "no webhook has arrived yet"),
             (interval, Punctuality::Prompt) if delay == WebhookDelay::OftenLate => {
                 (interval.max(Some(WATCHFUL)), "webhooks are prompt")
             }
@@ -359,5 +367,23 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             self.record_error(&stored.map(|_| ()), 0);
         }
         is_finished
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // An address that receives nothing made sales wait five minutes, which is worse than having none.
+    #[test]
+    fn polls_are_quick_until_a_webhook_arrives_at_the_address() {
+        let settings = "name = 'shop'\nkind = 'shopify'\nwebhook_url = 'https://hooks.example'";
+        let channel: ChannelConfig = toml::from_str(settings).unwrap();
+        let polls = QuickPolls::new(&channel, 1_000, 0);
+        let allowed = AllowedCalls { rate_milli: 2_000, per_day: 0 };
+        for (last_received_ms, seconds) in [(None, 10), (Some(999), 10), (Some(1_001), 300)] {
+            let webhooks = WebhookReport { last_received_ms, ..WebhookReport::default() };
+            assert_eq!(polls.poll_rate(webhooks, allowed, false).every.as_secs(), seconds);
+        }
     }
 }
