@@ -16,8 +16,8 @@ named_enum! {
 /// The protection of a channel's checkout.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct CheckoutDetails {
-    /// `protected`; `watching` in shadow mode; `silent` if the shop has stopped sending its status; `off`; or `unsupported`
-    /// if its checkouts cannot be refused.
+    /// `protected`; `watching` in shadow mode; `silent` if the shop has sent no request for 3 minutes, or has sold while
+    /// its status was overdue; `off`; or `unsupported` if its checkouts cannot be refused.
     #[schema(value_type = String, example = "protected")]
     pub status: OpenEnum<ProtectionStatus>,
     /// True if there is a plugin for its kind.

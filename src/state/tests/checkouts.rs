@@ -256,3 +256,19 @@ fn sales_without_a_check_are_noticed() {
     shops.play("wait 1h; deliver a off\nwhole 3 v2h L1=MUG*1");
     assert_eq!(shops.protection().bypassed_since(later), None);
 }
+
+// A shop without a status would stay "protected" for ever, and so would one that has just sold without asking.
+#[test]
+fn protection_needs_a_recent_request() {
+    let mut protection = CheckoutProtection::default();
+    protection.observe(START);
+    assert!(protection.is_in_contact(START + 3 * MINUTE_MS));
+    assert!(!protection.is_in_contact(START + 4 * MINUTE_MS));
+    let status = ShopStatus { is_active: true, sends_events: true, unchecked: 0, plugin: None };
+    protection.report(START, START, status);
+    let later = START + 2 * MINUTE_MS;
+    protection.record_sale(later, later);
+    assert!(!protection.is_in_contact(later));
+    protection.observe(later);
+    assert!(protection.is_in_contact(later));
+}

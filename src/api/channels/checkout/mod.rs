@@ -25,7 +25,7 @@ pub(super) fn details(data: &Data, name: &str) -> Option<CheckoutDetails> {
     let status = match support {
         CheckoutSupport::None => ProtectionStatus::Unsupported,
         _ if !protection.is_active => ProtectionStatus::Off,
-        _ if protection.is_silent(now) => ProtectionStatus::Silent,
+        _ if !protection.is_in_contact(now) => ProtectionStatus::Silent,
         _ if definition.shadow => ProtectionStatus::Watching,
         _ => ProtectionStatus::Protected,
     };

@@ -67,9 +67,15 @@ impl CheckoutProtection {
     }
 
     /// Returns true if the shop has stopped sending its status.
-    #[must_use]
-    pub fn is_silent(&self, now: Millis) -> bool {
+    fn is_silent(&self, now: Millis) -> bool {
         self.is_unheard_for(SILENT_AFTER_MS, now)
+    }
+
+    /// Returns true if the shop has sent a request recently, and has not sold without one since.
+    #[must_use]
+    pub fn is_in_contact(&self, now: Millis) -> bool {
+        self.unheard_sale.is_none()
+            && self.last_seen_at.is_some_and(|at| now <= at + SILENT_AFTER_MS)
     }
 
     /// Since when the shop sells without asking. Silence alone proves nothing: an idle shop may run no code.
