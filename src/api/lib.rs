@@ -45,7 +45,9 @@ use ::cluster::{Raft, codec};
 use axum::Router;
 use axum::middleware;
 use axum::response::Response;
+use http_body_util::BodyExt as _;
 use hyper::Request;
+use hyper::header::{HeaderValue, STRICT_TRANSPORT_SECURITY};
 use hyper::service::{Service as _, service_fn};
 use hyper_util::service::TowerToHyperService;
 use state::{Command, Reply};
@@ -68,7 +70,7 @@ use node::replica::cluster_view::{ClusterMember, ClusterView as _};
 use node::replica::history::History;
 use node::replica::{Frozen, Replica, Shared};
 use node::tls::NodeTls;
-use node::webhook::{CONSENTS, FEEDS, FeedUploads};
+use node::webhook::{CONSENTS, ConsolePages, FEEDS, FeedUploads, PublicResponse};
 
 /// Timeout of a commit that a request waits for.
 const AGREEMENT: Duration = Duration::from_secs(5);
@@ -302,7 +304,10 @@ pub struct Api {
 impl Api {
     /// The API of a node. `router` has the [routes](routed) of `admin`, and may have more.
     #[must_use]
-    pub fn new(admin: AdminApi, router: Router) -> Self {
+    pub fn new(admin: AdminApi, mut router: Router) -> Self {
+        if admin.config.console_has_public_certificate() {
+            router = router.layer(middleware::map_response(require_https));
+        }
         Self { admin, router, recording: openapi::recorded::Recording::from_environment() }
     }
 
@@ -318,6 +323,14 @@ impl Api {
             None => response,
         })
     }
+}
+
+/// Adds HSTS for a year. It leaves out subdomains, which may belong to other servers.
+async fn require_https(mut response: Response) -> Response {
+    response
+        .headers_mut()
+        .insert(STRICT_TRANSPORT_SECURITY, HeaderValue::from_static("max-age=31536000"));
+    response
 }
 
 /// The routes of the API.
@@ -346,6 +359,20 @@ pub fn public(api: watch::Receiver<Api>) -> FeedUploads {
             Box::pin(channels::connect::challenge::respond(admin, request))
         }
     })
+}
+
+/// Handles the requests that the public listener has for the console.
+#[must_use]
+pub fn public_console(api: watch::Receiver<Api>) -> ConsolePages {
+    Arc::new(move |request| {
+        let newest = api.borrow().clone();
+        Box::pin(console_page(newest, request))
+    })
+}
+
+async fn console_page(api: Api, request: Request<ClientBody>) -> PublicResponse {
+    let Ok(response) = Box::pin(http::request_id::identified(api.handle(request))).await;
+    response.map(|body| body.map_err(std::io::Error::other).boxed_unsync())
 }
 
 /// Serves until `stop`, then finishes what is in progress. Each request is handled by the newest `api`.

@@ -71,9 +71,10 @@ enum CliCommand {
     },
     /// Sets up and starts the first node of a new cluster.
     ///
-    /// It writes the config and the keys, with TLS on every listener.
+    /// It writes the config and the keys, with TLS on every listener. A single server needs only --domain, which then serves
+    /// the console, webhooks and checkouts on port 443.
     #[command(
-        after_help = "Example:\n  stockraft setup --region eu --host eu.example.net --domain eu.example.net"
+        after_help = "Example:\n  stockraft setup --domain stock.example.com\n  stockraft setup --region eu --host eu.example.net --domain eu.example.net"
     )]
     Setup(cluster::setup::SetupArgs),
     /// Joins a cluster with a token from `cluster invite`.

@@ -91,7 +91,10 @@ fn rows(users: &[UserDetails]) -> Rows {
 
 async fn invite(target: &NodeAddress, call: ApiCall<UserInvitation>) -> Result<(), CommandError> {
     let invitation = fetch(target, call).await?;
-    let link = format!("{}{}", client(target)?.node(), invitation.path);
+    let link = match &invitation.console_url {
+        Some(console) => format!("{console}{}", invitation.path),
+        None => format!("{}{}", client(target)?.node(), invitation.path),
+    };
     let note =
         format!("This link sets the password. It works once, until {}.", invitation.expires_at);
     show(target, &invitation, |_| vec![vec![line(&link)], vec![line(&note)]]);

@@ -216,7 +216,7 @@ fn default_cluster() -> String {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Listen {
-    /// Webhooks only.
+    /// Webhooks, feed uploads and checkouts.
     pub public: SocketAddr,
     /// API and metrics.
     pub admin: SocketAddr,
@@ -228,6 +228,8 @@ pub struct Listen {
     pub admin_advertised: Option<String>,
     /// The addresses at which shops reach `public`; see [`Config::public_urls`].
     pub public_urls: Option<Vec<String>>,
+    /// True if `public` serves the console too.
+    pub public_console: bool,
 }
 
 impl Default for Listen {
@@ -240,6 +242,7 @@ impl Default for Listen {
             peer_advertised: None,
             admin_advertised: None,
             public_urls: None,
+            public_console: false,
         }
     }
 }
@@ -415,6 +418,27 @@ impl Config {
             (None, None) if public.ip().is_loopback() => [format!("http://{public}")].into(),
             (None, None) => BTreeSet::new(),
         }
+    }
+
+    /// The first of those addresses that hosted shops can use.
+    #[must_use]
+    pub fn public_https_url(&self) -> Option<String> {
+        self.public_urls().into_iter().find(|url| url.starts_with("https://"))
+    }
+
+    /// The address of the console on the public listener, if it is served there.
+    #[must_use]
+    pub fn public_console_url(&self) -> Option<String> {
+        if self.listen.public_console { self.public_https_url() } else { None }
+    }
+
+    /// Returns true if the console has the certificate that shops trust.
+    #[must_use]
+    pub fn console_has_public_certificate(&self) -> bool {
+        let is_shared =
+            self.listen.public_console || self.admin_tls.as_ref().is_some_and(|tls| tls.use_public);
+        is_shared
+            && self.public_tls.as_ref().is_some_and(|tls| tls.acme.is_some() || tls.cert.is_some())
     }
 
     /// Reads and checks a file. Returns all errors that could be found, each with its line.

@@ -31,6 +31,7 @@ pub(crate) static PAGES: &[GuidePage] = pages![
     "count",
     "prevent-oversells",
     "alerts",
+    "server",
     "leave"
 ];
 

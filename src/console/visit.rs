@@ -293,6 +293,11 @@ impl Visit {
         self.console.config.public_urls().pop_first().unwrap_or_default()
     }
 
+    /// Returns true if the console is on the public listener, which serves no other page.
+    pub(crate) fn is_console_public(&self) -> bool {
+        self.console.config.listen.public_console
+    }
+
     /// The address of the page that sent this action.
     pub(crate) fn back(&self) -> String {
         let page = header(&self.parts.headers, REFERER.as_str());

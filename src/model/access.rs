@@ -80,6 +80,8 @@ pub struct UserEdit {
 /// An invitation, with which a person sets their password once. It is shown only here.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct UserInvitation {
+    /// The address to put before `path`, if the console is on the public listener.
+    pub console_url: Option<String>,
     /// The link, without the address of a node.
     pub path: String,
     /// The secret in that link.

@@ -24,6 +24,8 @@ pub struct KindDetails {
     /// How the result of the seller's consent comes back: `posted` to the public address, or `pasted`. Null if the kind has
     /// no page for it.
     pub consent: Option<String>,
+    /// This node's public HTTPS address, as a suggestion for `webhook_url`.
+    pub public_url: Option<String>,
 }
 
 /// A setting that a person is asked for.

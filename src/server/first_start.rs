@@ -9,6 +9,8 @@ use std::time::Duration;
 use cluster::{InitError, Member, Raft, Role, durable};
 
 const FILE: &str = "first-start";
+/// The file in the data directory from which `setup` takes the owner's link, since a service prints only to its journal.
+pub const OWNER_LINK: &str = "owner-link";
 const RETRY: Duration = Duration::from_millis(500);
 
 /// The step.
@@ -84,9 +86,17 @@ impl FirstStart {
 /// Prints the link that creates the owner of a new cluster.
 pub(crate) async fn invite_owner(admin: api::AdminApi) {
     let scheme = if admin.config.admin_tls.is_some() { "https" } else { "http" };
-    let node = format!("{scheme}://{}", admin.config.member().admin);
+    let public = admin.config.public_console_url();
+    let node = public.unwrap_or_else(|| format!("{scheme}://{}", admin.config.member().admin));
     match api::people::invite_first_owner(&admin).await {
-        Ok(path) => base::terminal::print_line(&format!("Create the owner's login: {node}{path}")),
+        Ok(path) => {
+            let (link, file) =
+                (format!("{node}{path}"), admin.config.node.data_dir.join(OWNER_LINK));
+            base::terminal::print_line(&format!("Create the owner's login: {link}"));
+            if let Err(error) = durable::write_private(&file, link.as_bytes()) {
+                tracing::warn!(%error, "{OWNER_LINK} cannot be written");
+            }
+        }
         Err(reason) => {
             tracing::warn!(why = reason, "no owner was invited: use `stockraft user invite`");
         }

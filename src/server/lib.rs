@@ -54,7 +54,7 @@ use node::sqs::{self, Consumer, MessageHandler, MessageResult};
 use node::tls::{ListenerTls, NodeTls};
 
 use data_dir::DataDir;
-pub use first_start::FirstStart;
+pub use first_start::{FirstStart, OWNER_LINK};
 pub use parts::NodeParts;
 use snapshots::Snapshotter;
 

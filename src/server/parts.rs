@@ -129,9 +129,10 @@ impl NodeParts {
         let apis =
             watch::Sender::new(admin_routes(admin.with_config(Arc::clone(&config)), &sessions));
         let feeds = api::public(apis.subscribe());
+        let pages = api::public_console(apis.subscribe());
         task::spawn_in(
             &tasks,
-            webhook::serve(public, webhooks.subscribe(), feeds, stop.child_token()),
+            webhook::serve(public, webhooks.subscribe(), feeds, pages, stop.child_token()),
         );
         let fetch = Box::pin(api::feeds::fetch_due(apis.subscribe()));
         task::spawn_in(&tasks, stop.child_token().run_until_cancelled_owned(fetch));

@@ -44,8 +44,8 @@ async function picture(name) {
   const bottom = await page.evaluate(() => {
     document.activeElement.blur();
     scrollTo(0, 0);
-    document.querySelector("#messages").replaceChildren();
-    return document.querySelector("#content").getBoundingClientRect().bottom;
+    document.querySelector("#messages")?.replaceChildren();
+    return (document.querySelector("#content") ?? document.querySelector("form")).getBoundingClientRect().bottom;
   });
   await page.mouse.move(0, 0);
   await page.setViewportSize({ width: WIDTH, height: Math.max(720, Math.ceil(bottom) + 24) });
@@ -87,6 +87,7 @@ async function download(name) {
 
 chapter("connect the first shop", async () => {
   await page.goto(node.ownerLink);
+  await picture("server");
   await fill({ "Your name": "Owner", "New password": "correct horse" });
   await press("Save and sign in");
   await beginConnecting("WooCommerce");

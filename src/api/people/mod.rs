@@ -104,19 +104,20 @@ async fn commit(
 }
 
 /// A new invitation, and the hash of its secret.
-fn invitation(name: Option<&str>) -> Result<(UserInvitation, Key), Problem> {
+fn invitation(admin: &AdminApi, name: Option<&str>) -> Result<(UserInvitation, Key), Problem> {
     let invitation = random_id()?;
     let name = name.map(|name| format!("&name={}", url_encoded(name.trim()))).unwrap_or_default();
     // Browsers send the fragment to no server, so no proxy logs it.
     let path = format!("/console/join#invitation={invitation}{name}");
     let (hash, expires_at) = (key(invitation.as_bytes()), rfc3339(now_ms() + PERSON_INVITATION_MS));
-    Ok((UserInvitation { path, invitation, expires_at }, hash))
+    let console_url = admin.config.public_console_url();
+    Ok((UserInvitation { console_url, path, invitation, expires_at }, hash))
 }
 
 /// Opens the invitation of a new cluster's owner, and returns the path of its link.
 pub async fn invite_first_owner(admin: &AdminApi) -> Result<String, String> {
     let reason = |problem: Problem| problem.detail().to_string();
-    let (invitation, hash) = invitation(None).map_err(reason)?;
+    let (invitation, hash) = invitation(admin, None).map_err(reason)?;
     let opened = patiently(|| commit(admin, None, PeopleRequest::InviteFirstOwner(hash))).await;
     opened.map(|()| invitation.path).map_err(reason)
 }
@@ -150,7 +151,7 @@ async fn invite(
     Json(NewUser { name, role }): Json<NewUser>,
 ) -> Result<Json<UserInvitation>, Problem> {
     check_name(&admin, &name)?;
-    let (invitation, hash) = invitation(Some(&name))?;
+    let (invitation, hash) = invitation(&admin, Some(&name))?;
     commit(&admin, Some(&asker), PeopleRequest::Invite(name, stored_role(&role)?, hash)).await?;
     Ok(Json(invitation))
 }
@@ -163,7 +164,7 @@ async fn invite_again(
     Extension(asker): Extension<TokenDetails>,
     Path(name): Path<String>,
 ) -> Result<Json<UserInvitation>, Problem> {
-    let (invitation, hash) = invitation(Some(&name))?;
+    let (invitation, hash) = invitation(&admin, Some(&name))?;
     commit(&admin, Some(&asker), PeopleRequest::InviteAgain(name, hash)).await?;
     Ok(Json(invitation))
 }

@@ -1,6 +1,7 @@
 //! The public listener. It bounds, verifies and parses each webhook, stores it on disk, and answers.
 
 use std::convert::Infallible;
+use std::io;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -8,7 +9,8 @@ use bytes::Bytes;
 use channels::signature::{self, Scheme, SignatureVerdict};
 use channels::{Parsed, site};
 use futures::future::BoxFuture;
-use http_body_util::Full;
+use http_body_util::combinators::UnsyncBoxBody;
+use http_body_util::{BodyExt as _, Full};
 use hyper::body::Body;
 use hyper::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue, RETRY_AFTER};
 use hyper::http::request::Parts;
@@ -40,6 +42,7 @@ mod body;
 pub mod checkout;
 pub mod issuers;
 pub mod keyring;
+pub mod probe;
 
 /// The header of an answer that names the delivery.
 const DELIVERY: &str = "stockraft-delivery";
@@ -67,6 +70,11 @@ pub struct WebhookServer {
 /// Answers the requests below [`FEEDS`] and [`CONSENTS`], and the challenges for channels that do not exist yet.
 pub type FeedUploads =
     Arc<dyn Fn(Request<ClientBody>) -> BoxFuture<'static, (StatusCode, Value)> + Send + Sync>;
+/// A response of the public listener. The console streams its downloads.
+pub type PublicResponse = Response<UnsyncBoxBody<Bytes, io::Error>>;
+/// Handles the requests for the console, under `listen.public_console`.
+pub type ConsolePages =
+    Arc<dyn Fn(Request<ClientBody>) -> BoxFuture<'static, PublicResponse> + Send + Sync>;
 /// The beginning of the addresses to which feeds send their files.
 pub const FEEDS: &str = "/feeds/";
 /// The beginning of the addresses to which shops post the keys that a seller has granted.
@@ -80,6 +88,7 @@ pub fn serve(
     listener: listen::Listener,
     server: watch::Receiver<Arc<WebhookServer>>,
     feeds: FeedUploads,
+    console: ConsolePages,
     stop: CancellationToken,
 ) -> BoxFuture<'static, ()> {
     let missing_key = server.borrow().config.ingest.max_connections;
@@ -89,8 +98,15 @@ pub fn serve(
         let is_other =
             [FEEDS, CONSENTS].iter().any(|start| request.uri().path().starts_with(start));
         let feeds = Arc::clone(&feeds);
+        let is_page = server.config.listen.public_console && is_console(request.uri().path());
+        let console = is_page.then(|| Arc::clone(&console));
         async move {
-            Ok::<_, Infallible>(if is_other || server.is_drafted(request.uri()).await {
+            Ok::<_, Infallible>(if let Some(console) = console {
+                console(request).await
+            } else if probe::is_probe(&request) && channel_name(request.uri()).is_some() {
+                server.lull.wait().await;
+                respond(probe::response(&server.cluster.replica))
+            } else if is_other || server.is_drafted(request.uri()).await {
                 respond(feeds(request).await)
             } else {
                 server.handle(request).await
@@ -100,11 +116,15 @@ pub fn serve(
     Box::pin(listen::serve("webhooks", listener, connections_max, service, stop))
 }
 
+fn is_console(path: &str) -> bool {
+    matches!(path, "/" | "/console") || path.starts_with("/console/")
+}
+
 /// An answer to a webhook's sender.
 type WebhookResponse = (StatusCode, Value);
 
 impl WebhookServer {
-    async fn handle(&self, request: Request<ClientBody>) -> Response<Full<Bytes>> {
+    async fn handle(&self, request: Request<ClientBody>) -> PublicResponse {
         let began = Instant::now();
         if request.uri().path() == "/healthz" {
             return respond((StatusCode::OK, json!({ "ok": true })));
@@ -357,7 +377,7 @@ fn retry_later(message: &str) -> WebhookResponse {
     refuse(StatusCode::SERVICE_UNAVAILABLE, message)
 }
 
-fn respond((status, body): WebhookResponse) -> Response<Full<Bytes>> {
+fn respond((status, body): WebhookResponse) -> PublicResponse {
     let mut response = Response::builder().status(status).header(CONTENT_TYPE, "application/json");
     if status == StatusCode::SERVICE_UNAVAILABLE {
         response = response.header(RETRY_AFTER, RETRY_AFTER_S);
@@ -366,5 +386,6 @@ fn respond((status, body): WebhookResponse) -> Response<Full<Bytes>> {
     if let Some(Ok(id)) = body.get("id").and_then(Value::as_str).map(HeaderValue::from_str) {
         response = response.header(DELIVERY, id);
     }
-    response.body(Full::from(serde_json::to_vec(&body).unwrap_or_default())).unwrap_or_default()
+    let json = Full::<Bytes>::from(serde_json::to_vec(&body).unwrap_or_default());
+    response.body(json.map_err(io::Error::other).boxed_unsync()).unwrap_or_default()
 }

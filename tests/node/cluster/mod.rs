@@ -11,6 +11,7 @@ mod growing;
 mod joining;
 mod kills;
 mod machine;
+mod one_server;
 mod power_loss;
 mod removed;
 mod rotation;

@@ -23,6 +23,13 @@ fn curl(ca: &Path, port: u16, path: &str) -> Ran {
         .arg(url))
 }
 
+fn sends_hsts(ca: &Path, port: u16) -> bool {
+    let mut command = Command::new("curl");
+    command.args(["-si", "--max-time", "20", "--noproxy", "*", "--cacert"]).arg(ca);
+    let response = run(command.arg(format!("https://localhost:{port}/console/")));
+    response.said.contains("strict-transport-security: max-age=31536000")
+}
+
 fn check(node: &Node) -> Ran {
     run(stockraft().args(["check", "--config"]).arg(node.dir.join("node.toml")))
 }
@@ -199,6 +206,7 @@ async fn a_certificate_is_ordered_and_renewed_by_acme() {
         curl(&root, node.ports[1], "/healthz").code == 0
     })
     .await;
+    until_true("it sends HSTS", async || sends_hsts(&root, node.ports[1])).await;
     let by_address =
         format!("cluster status --node https://{} --ca {}", node.admin().0, ca.display());
     run(&mut at(node, &by_address)).ends(0, "leader");

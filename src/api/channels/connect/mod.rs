@@ -3,6 +3,7 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `settings` | joins the given settings with those that the cluster has |
+//! | `address` | tries the public address |
 //! | `moving` | recognises a shop at a new address |
 //! | `consent` | credentials that a seller grants on the service's own page |
 //! | `challenge` | the check of the public address that a service makes before it enables credentials |
@@ -12,6 +13,7 @@
 //! | `share` | a share of split stock |
 //! | `key` | export and import of the cluster's key |
 
+mod address;
 pub(crate) mod challenge;
 pub(crate) mod consent;
 mod key;
@@ -56,7 +58,10 @@ const CHECKS_TIMEOUT: Duration = Duration::from_secs(90);
 /// Where to get the credentials of a kind of channel, and the settings to ask for.
 #[utoipa::path(get, path = "/v1/kinds/{kind}", operation_id = "get_kind", tag = "channels",
     params(("kind" = String, Path)), responses((status = 200, body = KindDetails), (status = 404, body = Problem)))]
-async fn kind(Path(name): Path<String>) -> Result<Json<KindDetails>, Problem> {
+async fn kind(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+) -> Result<Json<KindDetails>, Problem> {
     let kind = ChannelKind::parse(&name).map_err(Problem::missing)?;
     let key = |prompted: &connect::PromptedKey| {
         let (need, usually) = match prompted.need {
@@ -96,7 +101,8 @@ async fn kind(Path(name): Path<String>) -> Result<Json<KindDetails>, Problem> {
         guide.keys.iter().map(key).collect(),
     );
     let challenge = kind.webhooks.challenge.is_some();
-    Ok(Json(KindDetails { kind: name, steps, challenge, keys, consent: consent.map(Into::into) }))
+    let (consent, public_url) = (consent.map(String::from), admin.config.public_https_url());
+    Ok(Json(KindDetails { kind: name, steps, challenge, keys, consent, public_url }))
 }
 
 /// Connects a channel for all nodes, or changes its settings.
@@ -130,6 +136,8 @@ async fn put(
     checks.extend(check_warehouses(&admin, &channel));
     let address = channel.api.as_ref().map(|api| api.base_url.as_str()).unwrap_or_default();
     check_file(&admin, &channel, address)?;
+    let stored_url = requested.stored.get("webhook_url");
+    checks.extend(Box::pin(address::check(&admin, &channel, stored_url)).await?);
     let new = NewConnection {
         definition: requested.definition(&channel, admin.config.ingest.dedup_window.0),
         account: requested.account(&exam, address),

@@ -225,8 +225,7 @@ pub(super) async fn complete(
         (1..).zip(&guide.steps).for_each(|(n, step)| print_error(&line(&format!("{n}. {step}"))));
     }
     if asks && !has(request, "webhook_url") && !spec.is_some_and(ChannelKind::has_queue) {
-        let url =
-            answer("Public address of the nodes, for webhooks (Enter if there is none)", false)?;
+        let url = prompt_public_url(guide.public_url.as_deref())?;
         request.settings.extend((!url.is_empty()).then(|| ("webhook_url".into(), url)));
     }
     if asks
@@ -314,4 +313,16 @@ async fn consent(
         tokio::time::sleep(POLL_INTERVAL).await;
     }
     Ok(())
+}
+
+/// Asks for the public address, and suggests the node's own. An empty result means none.
+fn prompt_public_url(own: Option<&str>) -> Result<String, CommandError> {
+    let hint =
+        own.map_or_else(|| "if there is none".to_string(), |own| format!("for {own}, - for none"));
+    let url = answer(&format!("Public address of the nodes, for webhooks (Enter {hint})"), false)?;
+    Ok(match url.as_str() {
+        "" => own.unwrap_or_default().into(),
+        "-" => String::new(),
+        _ => url,
+    })
 }

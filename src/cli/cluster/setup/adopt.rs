@@ -6,7 +6,7 @@ use std::path::Path;
 
 use toml::{Table, Value};
 
-use super::{NewNode, files, start};
+use super::{Awaited, NewNode, files, start};
 use crate::cli::CommandError;
 use crate::cli::serve::{ADOPTED_CONFIG, NEWCOMER_CONFIG, NEWCOMER_TIMING};
 use config::Config;
@@ -66,7 +66,7 @@ pub(super) async fn run(mut node: NewNode, authority: AuthorityFiles) -> Result<
         fs::rename(&path, path.with_file_name(ADOPTED_CONFIG)).map_err(files::at(&path))
     };
     write().map_err(CommandError::Operation)?;
-    start(node, &grant, true).await
+    start(node, &grant, Awaited::Vote).await
 }
 
 fn parse(text: &str) -> Result<Table, String> {

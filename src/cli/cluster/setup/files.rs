@@ -151,10 +151,11 @@ pub(super) fn admin_url(node: &NewNode, grant: &NodeGrant) -> String {
 /// The address for browsers. Under a domain, it has a certificate that they trust.
 pub(super) fn console_url(node: &NewNode, grant: &NodeGrant) -> String {
     let domain = if grant.authority.is_some() { node.domains.first() } else { None };
-    domain.map_or_else(
-        || admin_url(node, grant),
-        |domain| format!("https://{domain}:{}", node.admin_port),
-    )
+    match domain {
+        Some(domain) if node.has_public_console => format!("https://{domain}"),
+        Some(domain) if node.host.is_some() => format!("https://{domain}:{}", node.admin_port),
+        _ => admin_url(node, grant),
+    }
 }
 
 /// The token with the most scopes among those that may read.
@@ -182,13 +183,14 @@ pub(super) fn config(node: &NewNode, grant: &NodeGrant) -> String {
     let mut config = format!(
         "# config.default.toml explains every setting. `stockraft check --config FILE` checks this file.\n\
          [node]\nid = {}\nregion = {}\ndata_dir = {}\ncluster = {}\n\n\
-         [listen]\npublic = \"{public}\"\nadmin = \"{admin}\"\npeer = \"{peer}\"\nadmin_advertised = {}\npeer_advertised = {}\n\n",
+         [listen]\npublic = \"{public}\"\nadmin = \"{admin}\"\npeer = \"{peer}\"\nadmin_advertised = {}\npeer_advertised = {}\n{}\n",
         grant.id,
-        text(&node.region),
+        text(node.region()),
         text(&absolute(&node.data_dir).to_string_lossy()),
         text(&grant.cluster),
         text(&node.advertised(node.admin_port)),
         text(&node.advertised(node.peer_port)),
+        if node.has_public_console { "public_console = true\n" } else { "" },
     );
     if grant.authority.is_some() {
         let _ = write!(
@@ -199,10 +201,13 @@ pub(super) fn config(node: &NewNode, grant: &NodeGrant) -> String {
         );
     }
     if !node.domains.is_empty() {
+        let directory =
+            node.acme_directory.as_deref().map(|url| format!(", directory = {}", text(url)));
         let _ = write!(
             config,
-            "[public_tls]\nacme = {{ domains = {} }}\n\n",
-            toml::Value::from(node.domains.clone())
+            "[public_tls]\nacme = {{ domains = {}{} }}\n\n",
+            toml::Value::from(node.domains.clone()),
+            directory.unwrap_or_default()
         );
     } else if grant.authority.is_some() {
         config.push_str("# Shops need a certificate from a public CA: acme = { domains = [\"hooks.example.net\"] }\n[public_tls]\n\n");

@@ -1,8 +1,9 @@
 //! `stockraft setup` and `stockraft join`: from an empty machine to a node of a cluster.
 //!
-//! `files` writes the config and the keys. `adopt` takes over the node of a plain `serve`.
+//! `files` writes the config and the keys. `adopt` takes over the node of a plain `serve`. `domain` checks DNS records.
 
 mod adopt;
+mod domain;
 mod files;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
@@ -19,7 +20,7 @@ use base::http::{Authorities, is_loopback};
 use base::terminal::{print_error, print_line};
 use client::{ApiClient, calls};
 use config::Invitation;
-use model::cluster::ClusterStatus;
+use model::cluster::{CertificateUse, ClusterStatus};
 use model::joining::{AuthorityFiles, GrantedToken, JoinRequest, NodeGrant};
 use node::tls::Authority;
 use server::FirstStart;
@@ -33,16 +34,23 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The settings of a new node.
 #[derive(Args)]
 struct NewNode {
-    /// A name for the node's region.
-    #[arg(long)]
-    region: String,
-    /// The DNS name or the address at which the other nodes and people reach this machine.
-    #[arg(long, value_parser = host)]
-    host: String,
+    /// A name for the node's region. For `setup --domain`, it defaults to "main".
+    #[arg(long, required_unless_present = "domains")]
+    region: Option<String>,
+    /// The DNS name or the address at which the other nodes and people reach this machine. Without it, `setup --domain`
+    /// keeps the API and the peer port on loopback.
+    #[arg(long, value_parser = host, required_unless_present = "domains")]
+    host: Option<String>,
     /// A DNS name at which shops reach this machine on port 443. The node gets a certificate for it from Let's Encrypt,
     /// whose terms you thereby accept.
     #[arg(long = "domain", value_name = "NAME")]
     domains: Vec<String>,
+    /// The directory of an ACME server to use instead of Let's Encrypt.
+    #[arg(long, value_name = "URL", requires = "domains", value_parser = directory)]
+    acme_directory: Option<String>,
+    /// True if the domains serve the console too.
+    #[arg(skip)]
+    has_public_console: bool,
     /// The address to listen on. Defaults to all, or loopback if the host is.
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<IpAddr>,
@@ -76,6 +84,9 @@ pub(crate) struct SetupArgs {
     /// Take over the stopped node of a plain `stockraft serve` in --data-dir, with its data, tokens and settings.
     #[arg(long, conflicts_with = "for_restore")]
     adopt: bool,
+    /// Serve the console only on the admin port, and not on port 443 of the domain.
+    #[arg(long, requires = "domains")]
+    private_console: bool,
 }
 
 #[derive(Args)]
@@ -104,26 +115,45 @@ fn host(text: &str) -> Result<String, String> {
     }
 }
 
+fn directory(url: &str) -> Result<String, String> {
+    connectors::settings::check_base_url(url).map(|()| url.into())
+}
+
 impl NewNode {
+    fn region(&self) -> &str {
+        self.region.as_deref().unwrap_or("main")
+    }
+
+    fn host(&self) -> &str {
+        self.host.as_deref().unwrap_or("localhost")
+    }
+
     /// The addresses of the public, the admin and the peer listener.
     fn addresses(&self) -> [SocketAddr; 3] {
-        let own = self.host.trim_matches(['[', ']']).parse::<IpAddr>().ok();
+        let own = self.host().trim_matches(['[', ']']).parse::<IpAddr>().ok();
         let ip = self.listen.unwrap_or_else(|| match own {
-            _ if is_loopback(&self.host) => own.unwrap_or(Ipv4Addr::LOCALHOST.into()),
+            _ if is_loopback(self.host()) => own.unwrap_or(Ipv4Addr::LOCALHOST.into()),
             Some(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
             _ => Ipv4Addr::UNSPECIFIED.into(),
         });
         let public = self.public_port.unwrap_or(if self.domains.is_empty() { 8080 } else { 443 });
-        [public, self.admin_port, self.peer_port].map(|port| SocketAddr::new(ip, port))
+        let opens_only_public =
+            self.host.is_none() && self.domains.iter().any(|domain| !is_loopback(domain));
+        let public_ip = if opens_only_public {
+            self.listen.unwrap_or(Ipv4Addr::UNSPECIFIED.into())
+        } else {
+            ip
+        };
+        [(public_ip, public), (ip, self.admin_port), (ip, self.peer_port)].map(SocketAddr::from)
     }
 
     fn advertised(&self, port: u16) -> String {
-        format!("{}:{port}", self.host)
+        format!("{}:{port}", self.host())
     }
 
     /// Checks all that can fail on this machine, so that no invitation is used up in vain.
     fn check(&self) -> Result<(), CommandError> {
-        if self.region.trim().is_empty() {
+        if self.region().trim().is_empty() {
             return Err(CommandError::Usage("--region: name where the node runs, as in eu".into()));
         }
         files::prepare(self).map_err(CommandError::Operation)?;
@@ -135,15 +165,20 @@ impl NewNode {
                 ))
             })
         };
-        let all =
-            self.addresses().into_iter().zip(["--public-port", "--admin-port", "--peer-port"]);
+        let public = if self.domains.is_empty() {
+            "--public-port"
+        } else {
+            "The domain needs port 443. If you forward that port, --public-port"
+        };
+        let all = self.addresses().into_iter().zip([public, "--admin-port", "--peer-port"]);
         all.map(bind).collect::<Result<Vec<_>, _>>().map(drop)
     }
 }
 
 pub(crate) async fn setup(
-    SetupArgs { node, for_restore, adopt }: SetupArgs,
+    SetupArgs { mut node, for_restore, adopt, private_console }: SetupArgs,
 ) -> Result<(), CommandError> {
+    node.has_public_console = !private_console && !node.domains.is_empty();
     let made = Authority::create(now_ms()).map_err(CommandError::Operation)?;
     let authority = AuthorityFiles { certificate: made.cert, key: made.key };
     if adopt {
@@ -169,10 +204,13 @@ pub(crate) async fn setup(
     let step = (!for_restore).then_some(FirstStart::Found);
     files::write(&node, &grant, files::config(&node, &grant), step)
         .map_err(CommandError::Operation)?;
-    start(node, &grant, step.is_some()).await
+    start(node, &grant, if for_restore { Awaited::Nothing } else { Awaited::OwnerLink }).await
 }
 
 pub(crate) async fn join(JoinArgs { token, node, ca }: JoinArgs) -> Result<(), CommandError> {
+    if node.region.is_none() || node.host.is_none() {
+        return Err(CommandError::Usage("a node that joins needs --region and --host".into()));
+    }
     let token = connectors::settings::named_text(&token).unwrap_or(Ok(token));
     let invitation =
         token.and_then(|token| Invitation::parse(&token)).map_err(CommandError::Usage)?;
@@ -194,7 +232,7 @@ pub(crate) async fn join(JoinArgs { token, node, ca }: JoinArgs) -> Result<(), C
     let request = JoinRequest {
         token: invitation.to_string(),
         attempt: random_secret().map_err(|error| CommandError::Operation(error.to_string()))?,
-        region: node.region.clone(),
+        region: node.region().into(),
         peer: node.advertised(node.peer_port),
         admin: node.advertised(node.admin_port),
     };
@@ -216,13 +254,22 @@ pub(crate) async fn join(JoinArgs { token, node, ca }: JoinArgs) -> Result<(), C
             invitation.node
         ));
     }
-    start(node, &grant, true).await
+    start(node, &grant, Awaited::Vote).await
+}
+
+/// The last step of a started service that the command waits for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Awaited {
+    Nothing,
+    Vote,
+    OwnerLink,
 }
 
 /// Starts the node, or says how to.
-async fn start(node: NewNode, grant: &NodeGrant, awaits_vote: bool) -> Result<(), CommandError> {
+async fn start(node: NewNode, grant: &NodeGrant, awaited: Awaited) -> Result<(), CommandError> {
+    domain::check(&node.domains).await;
     let (config, client_file) = (node.config.display(), files::beside(&node, files::CLIENT));
-    print_line(&format!("This is node {} ({}). Its config is {config}.", grant.id, node.region));
+    print_line(&format!("This is node {} ({}). Its config is {config}.", grant.id, node.region()));
     print_line(&format!(
         "The console is at {}/. Its token and the settings for commands: . {}",
         files::console_url(&node, grant),
@@ -242,29 +289,117 @@ async fn start(node: NewNode, grant: &NodeGrant, awaits_vote: bool) -> Result<()
             "the config is written, but `systemctl enable --now stockraft` has failed".into(),
         ));
     }
-    if awaits_vote && tokio::time::timeout(START_TIMEOUT, votes(&node, grant)).await.is_err() {
-        let fix = "It goes on trying: `journalctl -u stockraft` says what it waits for";
-        return Err(CommandError::Operation(format!("the node has no vote yet. {fix}")));
+    if awaited != Awaited::Nothing
+        && let Some(client) = own_client(&node, grant)
+    {
+        Box::pin(follow(&node, &client, awaited)).await?;
     }
     print_line("It runs.");
     Ok(())
 }
 
-/// Returns once the node on this machine is a voter, or at once if no token may ask it.
-async fn votes(node: &NewNode, grant: &NodeGrant) {
-    let Some(token) = files::best_token(grant) else { return };
+/// A client of the node on this machine; `None` if no token may ask it.
+fn own_client(node: &NewNode, grant: &NodeGrant) -> Option<ApiClient> {
+    let token = files::best_token(grant)?;
     let pem = grant
         .authority
         .as_ref()
         .map(|authority| Authorities::parse(authority.certificate.as_bytes()));
     pem.and_then(Result::ok).unwrap_or_default().trust();
-    let Ok(client) = ApiClient::new(&[files::admin_url(node, grant)], &token.secret) else {
-        return;
+    ApiClient::new(&[files::admin_url(node, grant)], &token.secret).ok()
+}
+
+/// Waits for the node's vote and for the certificate of its console, and prints the owner's link.
+async fn follow(node: &NewNode, client: &ApiClient, awaited: Awaited) -> Result<(), CommandError> {
+    if let Some(reason) = lasting_problem(client, missing_vote).await {
+        let fix = "It goes on trying: `journalctl -u stockraft` says what it waits for";
+        return Err(CommandError::Operation(format!("{reason}. {fix}")));
+    }
+    let problem = if node.has_public_console {
+        print_line("Waiting for the certificate.");
+        lasting_problem(client, missing_certificate).await
+    } else {
+        None
     };
-    let is_voter = |status: ClusterStatus| {
-        status.members.iter().any(|member| member.id == status.id && member.voter)
+    if awaited == Awaited::OwnerLink {
+        let link = tokio::time::timeout(START_TIMEOUT, take_owner_link(&node.data_dir)).await;
+        let link = link.unwrap_or_else(|_| "stockraft user invite NAME --role owner".into());
+        print_line(&format!("Create the owner's login: {link}"));
+    }
+    if let Some(reason) = problem {
+        let fix = "Check the DNS record and that port 443 is open. Then run `systemctl restart stockraft`";
+        let message = format!("the console cannot be opened yet: {reason}. {fix}");
+        // With a host, the node is usable on its admin port.
+        if node.host.is_none() {
+            return Err(CommandError::Operation(message));
+        }
+        print_error(&format!("warning: {message}"));
+    }
+    Ok(())
+}
+
+/// Polls the node's status until it has no such problem. Returns the last one after [`START_TIMEOUT`].
+async fn lasting_problem(
+    client: &ApiClient,
+    find: fn(&ClusterStatus) -> Option<String>,
+) -> Option<String> {
+    let mut last = Some("the node does not respond".to_string());
+    let poll = async {
+        while last.is_some() {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            if let Ok(status) = client.fetch(&calls::cluster_status()).await {
+                last = find(&status);
+            }
+        }
     };
-    while !client.fetch(&calls::cluster_status()).await.is_ok_and(is_voter) {
+    let _ = tokio::time::timeout(START_TIMEOUT, Box::pin(poll)).await;
+    last
+}
+
+fn missing_vote(status: &ClusterStatus) -> Option<String> {
+    let is_voter = status.members.iter().any(|member| member.id == status.id && member.voter);
+    (!is_voter).then(|| "the node has no vote yet".into())
+}
+
+fn missing_certificate(status: &ClusterStatus) -> Option<String> {
+    let ordered = status.certificates.iter().find(|certificate| {
+        certificate.purpose == CertificateUse::Public && certificate.ends_at.is_none()
+    })?;
+    Some(ordered.fault.clone().unwrap_or_else(|| "its certificate has not arrived".into()))
+}
+
+/// Waits for the file with the owner's link, and deletes it.
+async fn take_owner_link(data_dir: &Path) -> String {
+    let file = data_dir.join(server::OWNER_LINK);
+    loop {
+        if let Ok(link) = std::fs::read_to_string(&file) {
+            let _ = std::fs::remove_file(&file);
+            return link;
+        }
         tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::FromArgMatches as _;
+
+    use super::*;
+
+    // A single server would expose its API and its peer port, or a member of a cluster would hide them.
+    #[test]
+    fn a_domain_alone_opens_one_port() {
+        for (line, expected) in [
+            ("setup --domain a.example", ["0.0.0.0:443", "127.0.0.1:8081", "127.0.0.1:8082"]),
+            (
+                "setup --domain a.example --host a.example",
+                ["0.0.0.0:443", "0.0.0.0:8081", "0.0.0.0:8082"],
+            ),
+        ] {
+            let command = NewNode::augment_args(clap::Command::new("setup"));
+            let matches = command.try_get_matches_from(line.split(' ')).unwrap();
+            let node = NewNode::from_arg_matches(&matches).unwrap();
+            assert_eq!(node.addresses().map(|address| address.to_string()), expected);
+        }
     }
 }

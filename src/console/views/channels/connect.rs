@@ -79,6 +79,14 @@ impl CredentialsPage {
         self.known.as_ref().and_then(|details| details.settings.get(key)).map_or("", String::as_str)
     }
 
+    /// The public address of a connected channel, or this node's for a new one.
+    fn public_url(&self) -> &str {
+        match (&self.known, &self.guide.public_url) {
+            (None, Some(own)) => own.as_str(),
+            _ => self.value("webhook_url"),
+        }
+    }
+
     fn optional_fields(&self) -> Vec<OptionalField> {
         let kind = ChannelKind::named(self.guide.kind.as_str());
         let own = KIND_SETTINGS

@@ -45,6 +45,7 @@ const BACKLOG_MAX: i64 = 100;
 #[derive(Template)]
 #[template(path = "system/overview.html")]
 struct SystemPage {
+    has_api_reference: bool,
     status: ClusterStatus,
     shops: ListPage<ChannelDetails>,
     topics: ListPage<TopicDetails>,
@@ -194,6 +195,7 @@ fn age(seconds: Option<f64>) -> String {
 async fn overview(visit: &Visit) -> Outcome {
     let paging = Paging { limit: Some(ROWS_MAX), cursor: None };
     let page = SystemPage {
+        has_api_reference: !visit.is_console_public(),
         status: visit.fetch(calls::cluster_status()).await?,
         shops: visit.fetch(calls::list_channels().query(&paging)).await?,
         topics: visit.fetch(calls::list_topics().query(&paging)).await?,
