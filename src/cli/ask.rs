@@ -15,7 +15,7 @@ use model::page::{ListPage, PAGE_MAX, Paging};
 const TRIES: u32 = 6;
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// A client for the nodes of a command. All of them share the choice of a node.
+/// A client for the nodes of a command. All of them share the choice of a node, and their writes are one change.
 pub(super) fn client(target: &NodeAddress) -> Result<ApiClient, CommandError> {
     if let Some(client) = target.client.get() {
         return Ok(client.clone());
@@ -29,7 +29,9 @@ pub(super) fn client(target: &NodeAddress) -> Result<ApiClient, CommandError> {
             .map_err(|reason| CommandError::Usage(format!("--ca: {reason}")))?
             .trust();
     }
-    let client = ApiClient::new(&target.node, token)?;
+    let key = super::serve::random_secret()
+        .map_err(|error| CommandError::Operation(error.to_string()))?;
+    let client = ApiClient::new(&target.node, token)?.with_change_key(key);
     Ok(target.client.get_or_init(|| client).clone())
 }
 

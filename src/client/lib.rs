@@ -44,6 +44,7 @@ pub struct ApiClient {
     nodes: Arc<Nodes>,
     token: String,
     timeout: Duration,
+    change_key: Option<String>,
 }
 
 /// Why a request failed.
@@ -92,7 +93,13 @@ impl ApiClient {
     pub fn new(nodes: &[impl AsRef<str>], token: &str) -> Result<Self, ClientError> {
         let nodes =
             Nodes::new(nodes).ok_or_else(|| ClientError::Setup("no node is named".into()))?;
-        Ok(Self { http: https(), nodes: Arc::new(nodes), token: token.into(), timeout: TIMEOUT })
+        Ok(Self {
+            http: https(),
+            nodes: Arc::new(nodes),
+            token: token.into(),
+            timeout: TIMEOUT,
+            change_key: None,
+        })
     }
 
     /// The URL of the node that is asked.
@@ -117,6 +124,12 @@ impl ApiClient {
     pub async fn is_ready(&self) -> Result<bool, ClientError> {
         let response = self.in_time(self.send(Method::GET, "/readyz?leader", None)).await?;
         Ok(response.status().is_success())
+    }
+
+    /// Makes its writes one change, which is listed and can be undone.
+    #[must_use]
+    pub fn with_change_key(self, key: String) -> Self {
+        Self { change_key: Some(key), ..self }
     }
 
     /// Extends the timeout of answers by `longer`.
@@ -245,7 +258,11 @@ impl ApiClient {
     }
 
     fn request(&self, method: Method, path: &str, kind: &str) -> hyper::http::request::Builder {
-        Request::builder()
+        let mut request = Request::builder();
+        if let Some(key) = &self.change_key {
+            request = request.header(model::changes::CHANGE_KEY, key);
+        }
+        request
             .method(method)
             .uri(format!("{}{path}", self.node()))
             .header(AUTHORIZATION, format!("Bearer {}", self.token))

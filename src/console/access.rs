@@ -70,7 +70,7 @@ async fn act(mut visit: Visit, view: views::View, body: Body) -> Response {
             if let Some(done) = result.clone() {
                 return Ok(Reply::Done(done));
             }
-            let reply = view(&visit).await?;
+            let reply = views::with_undo(&visit, view(&visit).await?).await;
             if let Reply::Done(done) = &reply {
                 *result = Some(done.clone());
             }

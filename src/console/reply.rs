@@ -86,6 +86,10 @@ impl Done {
         Self { offer: Some(Offer { label: "Undo".into(), action }), ..self }
     }
 
+    pub(crate) const fn has_offer(&self) -> bool {
+        self.offer.is_some()
+    }
+
     /// Adds the API's warning.
     pub(crate) fn warn(self, warning: Option<String>) -> Self {
         let Some(warning) = warning else { return self };

@@ -48,6 +48,8 @@ pub(crate) struct ApiAccess {
     authorization: String,
     /// The browser's connection, which the log names with a change.
     caller: Option<Caller>,
+    /// The key that makes the writes of an action one change.
+    change_key: Option<String>,
 }
 
 /// The parts of a problem document that a person reads.
@@ -65,6 +67,7 @@ impl ApiAccess {
             api: TowerToHyperService::new(console.api.clone()),
             authorization: format!("Bearer {token}"),
             caller: parts.extensions.get().cloned(),
+            change_key: None,
         }
     }
 
@@ -80,6 +83,9 @@ impl ApiAccess {
         request = request.header(AUTHORIZATION, &self.authorization);
         if let Some(key) = key {
             request = request.header("idempotency-key", key);
+        }
+        if let Some(key) = &self.change_key {
+            request = request.header(model::changes::CHANGE_KEY, key);
         }
         if let Some(caller) = self.caller.clone() {
             request = request.extension(caller);
@@ -167,7 +173,7 @@ pub(crate) struct ChosenFile<'a> {
 impl Visit {
     pub(crate) fn new(
         console: Arc<Console>,
-        api: ApiAccess,
+        mut api: ApiAccess,
         session: Arc<Session>,
         token: TokenDetails,
         parts: Parts,
@@ -175,6 +181,7 @@ impl Visit {
         let once = header(&parts.headers, "idempotency-key");
         let once = once.filter(|once| (1..=ONCE_LEN_MAX).contains(&once.len()));
         let once = once.map_or_else(access::random, |once| Ok(once.into()))?;
+        api.change_key = Some(once.clone());
         let (form, file, changes) = (Bytes::new(), Mutex::default(), AtomicU32::default());
         Ok(Self { console, api, session, token, parts, form, file, once, changes })
     }

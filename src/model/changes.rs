@@ -7,6 +7,9 @@ use crate::errors::CodedError;
 use crate::orders::{CountedOrders, OrderedProduct};
 use crate::{OpenEnum, named_enum};
 
+/// The header that makes the requests with the same value one change.
+pub const CHANGE_KEY: &str = "change-key";
+
 /// A request that may be for a preview.
 #[derive(Clone, Copy, Default, Deserialize, Serialize, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -356,6 +359,9 @@ pub struct ChangeDetails {
     #[schema(value_type = String)]
     pub kind: OpenEnum<ChangeType>,
     pub name: String,
+    /// True if requests with a `Change-Key` made it. Its name then says what was done.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_action: bool,
     /// The name of the token that made it.
     pub by: Option<String>,
     /// The feed that sent it.

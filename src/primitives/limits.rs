@@ -261,6 +261,8 @@ pub const LACKING_LISTINGS_MAX: usize = 10;
 pub const CHANGE_KEEP_MS: Millis = 90 * DAY_MS;
 /// Changes that are kept. Beyond it, the oldest is forgotten, one of a feed first.
 pub const CHANGES_MAX: usize = 20_000;
+/// Changes that one person or token has made without a file. Beyond it, the oldest of these is forgotten.
+pub const ACTIONS_PER_TOKEN_MAX: usize = 4_000;
 /// Bytes that are kept for undoing changes. A level that changes takes about 35.
 pub const UNDO_BYTES_MAX: u64 = 256 << 20;
 /// Rows of one piece of a change. A receipt is one piece, and also names the lines that its file lacks.

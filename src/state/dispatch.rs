@@ -106,6 +106,7 @@ fn dispatch_request(engine: &mut Engine, work: &mut Work, request: ApiRequest) -
             Ok(outcomes) => RequestOutcome::Movements(outcomes),
             Err(refused) => RequestOutcome::Refused(refused),
         },
+        ApiRequest::Action(key, request) => engine.act(work, key, request),
         ApiRequest::Hold(request) => engine.hold(work, request),
         ApiRequest::Confirm(request) => engine.confirm(work, request),
         ApiRequest::Release(id) => engine.release(work, id),

@@ -75,7 +75,8 @@ test("two people edit one SKU", async () => {
   assert.equal(await onHand("CUP"), 12);
   await page.getByRole("button", { name: "Set it to 7 anyway" }).click();
   await page.getByRole("button", { name: "Undo" }).click();
-  await sees(page, "CUP has 12 on hand now");
+  await sees(page, "Undone: Counted CUP");
+  assert.equal(await onHand("CUP"), 12);
   assert.deepEqual((await history("CUP")).map((line) => line.quantity), [5, -5, 2, 10]);
 });
 

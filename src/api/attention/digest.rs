@@ -46,7 +46,7 @@ pub(super) fn edits(data: &Data, last: Option<Millis>) -> DigestSection<ChangeDe
     let since = start(data, last);
     let recent = data.changes.by_id().iter().rev().take_while(|(_, change)| change.at >= since);
     let found = recent.filter(|(_, change)| {
-        // All other movements come from an import, which has a hash of its content.
+        // All other movements come from an import or an action, which has a digest.
         change.header.kind == ChangeKind::Movements
             && change.header.digest == Key::default()
             && change.undo.is_none()

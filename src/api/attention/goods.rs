@@ -56,7 +56,8 @@ fn feed(found: &mut Findings, name: &str, feed: &StockFeed) {
 /// A later change of the same kind and source finishes or replaces one that broke off.
 fn unfinished_changes(found: &mut Findings, data: &Data) {
     let mut sources = BTreeSet::new();
-    for (id, change) in data.changes.by_id().iter().rev().take(CHANGES_MAX) {
+    let files = data.changes.by_id().iter().filter(|(_, change)| change.header.action.is_none());
+    for (id, change) in files.rev().take(CHANGES_MAX) {
         let header = &change.header;
         let is_newest = sources.insert((changes::change_type(header.kind), &header.feed));
         if is_newest && changes::is_broken_off(change) {

@@ -1,5 +1,6 @@
 //! `/v1/changes`: the changes of the last 90 days, and their undo. `preview` says what one would do.
 
+mod actions;
 pub(super) mod live;
 pub(super) mod preview;
 
@@ -111,6 +112,7 @@ pub(super) fn details(id: u64, change: &Change) -> ChangeDetails {
         id,
         kind: change_type(header.kind).into(),
         name: header.name.clone(),
+        is_action: header.action.is_some(),
         by: change.by.clone(),
         feed: header.feed.clone(),
         time: rfc3339(change.at),
@@ -136,13 +138,15 @@ pub(super) fn details(id: u64, change: &Change) -> ChangeDetails {
     }
 }
 
-/// A change by its id, or the newest one. That is never a feed's file that changed nothing.
-fn find(data: &Data, id: &str) -> Result<ChangeDetails, Problem> {
+/// A change by its id or a token's change key, or the newest one. That is never a feed's file that changed nothing.
+fn find(data: &Data, id: &str, token: Option<&str>) -> Result<ChangeDetails, Problem> {
     let changes = data.changes.by_id();
     let by_number = || changes.get_key_value(&id.parse().ok()?);
     let is_idle = |change: &Change| change.header.feed.is_some() && change.header.is_idle;
     let found = if id == "last" {
         changes.iter().rfind(|(_, change)| !is_idle(change))
+    } else if let Some(key) = id.strip_prefix("key:") {
+        data.changes.of_action(&actions::hashed(token, key))
     } else {
         by_number()
     };
@@ -153,7 +157,7 @@ fn find(data: &Data, id: &str) -> Result<ChangeDetails, Problem> {
     })
 }
 
-/// The imports, receipts, mappings and new policies of the last 90 days, newest first.
+/// The changes of the last 90 days, newest first.
 #[utoipa::path(get, path = "/v1/changes", operation_id = "list_changes", tag = "changes", params(Paging),
     responses((status = 200, body = ListPage<ChangeDetails>),
         (status = 404, description = "A member may still run release 0.2", body = Problem)))]
@@ -174,13 +178,14 @@ pub(super) async fn list(
 
 /// One change.
 #[utoipa::path(get, path = "/v1/changes/{change}", operation_id = "get_change", tag = "changes",
-    params(("change" = String, Path, description = "Its id, or `last`")),
+    params(("change" = String, Path, description = "Its id, `last`, or `key:` and your `Change-Key`")),
     responses((status = 200, body = ChangeDetails), (status = 404, body = Problem)))]
 pub(super) async fn get(
     State(admin): State<AdminApi>,
     Path(id): Path<String>,
+    headers: HeaderMap,
 ) -> Result<Json<ChangeDetails>, Problem> {
-    find(admin.read().state().data(), &id).map(Json)
+    find(admin.read().state().data(), &id, token(&headers)?.as_deref()).map(Json)
 }
 
 /// Undoes a change: records its opposite. Sales, shipments and receipts since then stay.
@@ -188,7 +193,7 @@ pub(super) async fn get(
 /// A level that was counted since stays too, and so do new SKUs. The cluster finishes a large undo by itself, and the
 /// change's `status` says when. A second request changes nothing.
 #[utoipa::path(post, path = "/v1/changes/{change}/undo", operation_id = "undo_change", tag = "changes",
-    params(("change" = String, Path, description = "Its id, or `last`"), DryRun),
+    params(("change" = String, Path, description = "Its id, `last`, or `key:` and your `Change-Key`"), DryRun),
     responses((status = 200, body = Undone), (status = 404, body = Problem),
         (status = 422, description = "It cannot be undone", body = Problem)))]
 pub(super) async fn undo(
@@ -199,7 +204,8 @@ pub(super) async fn undo(
     headers: HeaderMap,
 ) -> Result<Json<Undone>, Problem> {
     admin.barrier().await?;
-    let (change, token) = (find(admin.read().state().data(), &id)?, token(&headers)?);
+    let token = token(&headers)?;
+    let change = find(admin.read().state().data(), &id, token.as_deref())?;
     if !asker.may_undo(&change) {
         return Err(Problem::forbidden("this needs the scope write".into()));
     }
@@ -213,7 +219,7 @@ pub(super) async fn undo(
         let command = Command::Change { step: ChangeStep::Undo(id), token: token.clone() };
         let rehearsed = admin.rehearse(move |rehearsal| {
             rehearsal.apply(command)?;
-            Ok((rehearsal.preview(), find(rehearsal.data(), &id.to_string())?.undo))
+            Ok((rehearsal.preview(), find(rehearsal.data(), &id.to_string(), None)?.undo))
         });
         let (preview, undo) = rehearsed.await?;
         undone.warning.clone_from(&preview.warning);
@@ -221,7 +227,7 @@ pub(super) async fn undo(
     }
     if !repeated && !dry_run {
         admin.step(ChangeStep::Undo(id), token).await?;
-        undone.change = find(admin.read().state().data(), &id.to_string())?;
+        undone.change = find(admin.read().state().data(), &id.to_string(), None)?;
     }
     Ok(Json(undone))
 }

@@ -20,8 +20,11 @@ impl AdminApi {
         &self,
         headers: &HeaderMap,
         body: &[u8],
-        request: ApiRequest,
+        mut request: ApiRequest,
     ) -> Result<(u64, RequestOutcome), Problem> {
+        if let Some(action) = self.action_key(headers)? {
+            request = request.in_action(action);
+        }
         let ((_, first), response) = self.submit_as(requester(headers, body)?, request).await?;
         Ok((first, response))
     }

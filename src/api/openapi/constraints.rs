@@ -95,7 +95,7 @@ fn bounds() -> Vec<(&'static str, i64, Value)> {
         ("Idempotency-Key MovementInput.id MovementInput.sku MovementInput.location MovementInput.to_location \
           MovementInput.channel MovementInput.reference MovementInput.reason ReserveRequest.sku ReserveRequest.location \
           ReserveRequest.channel ReserveRequest.reference UnitsToReserve.sku UnitsToReserve.location \
-          NewMessage.key import_receipt.reference", 1, NAME_LEN_MAX.into()),
+          Change-Key NewMessage.key import_receipt.reference", 1, NAME_LEN_MAX.into()),
         ("MovementsRequest.movements", 1, limits::REQUEST_MOVEMENTS_MAX.into()),
         ("MovementInput.quantity", -QUANTITY_MAX, QUANTITY_MAX.into()),
         ("MovementInput.count ReturnRequest.sellable ReturnRequest.damaged", 0, QUANTITY_MAX.into()),

@@ -2,7 +2,6 @@
 
 use axum::extract::State;
 use axum::http::HeaderMap;
-use state::Command;
 use state::command::reply::RequestOutcome;
 use state::command::{ApiRequest, SkuSettings};
 use state::skus::{SkuEdit, SkuMerge};
@@ -39,12 +38,17 @@ impl AdminApi {
         }
     }
 
-    async fn archive(&self, sku: &str, is_archived: bool) -> Result<Json<StockDetails>, Problem> {
+    async fn archive(
+        &self,
+        headers: &HeaderMap,
+        sku: &str,
+        is_archived: bool,
+    ) -> Result<Json<StockDetails>, Problem> {
         self.barrier().await?;
         let sku = self.stock(sku)?.0.sku;
         let edit = SkuEdit { is_archived: Some(is_archived), ..SkuEdit::default() };
         let settings = SkuSettings { edit, ..SkuSettings::default() };
-        self.change(&Command::Map { sku: sku.clone(), settings }).await?;
+        self.edit_sku(headers, &sku, settings).await?;
         self.stock(&sku)
     }
 }
@@ -54,7 +58,8 @@ impl AdminApi {
 /// Its stock, orders, reservations, kits, listings, policy and history follow. The old name stands for the new one until
 /// another SKU is renamed to it.
 #[utoipa::path(post, path = "/v1/skus/{sku}/rename", operation_id = "rename_sku", tag = "mapping",
-    params(("sku" = String, Path), ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    params(("sku" = String, Path), ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters"),
+        ("Change-Key" = Option<String>, Header, description = "Makes your requests with this key one change")),
     request_body = RenameRequest,
     responses((status = 200, body = StockDetails), (status = 404, body = Problem),
         (status = 422, description = "It cannot be renamed, and nothing was changed", body = Problem)))]
@@ -72,7 +77,8 @@ pub(crate) async fn rename(
 /// The other SKU gets its stock, orders, reservations, listings and history, and takes its place in kits. The old name
 /// stands for the other SKU.
 #[utoipa::path(post, path = "/v1/skus/{sku}/merge", operation_id = "merge_sku", tag = "mapping",
-    params(("sku" = String, Path), ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    params(("sku" = String, Path), ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters"),
+        ("Change-Key" = Option<String>, Header, description = "Makes your requests with this key one change")),
     request_body = MergeRequest,
     responses((status = 200, body = StockDetails), (status = 404, body = Problem),
         (status = 422, description = "They cannot be merged, and nothing was changed", body = Problem)))]
@@ -87,25 +93,29 @@ pub(crate) async fn merge(
 
 /// Archives a SKU: its listings go to 0, it cannot be reserved, and lists hide it. Its sales are still recorded.
 #[utoipa::path(post, path = "/v1/skus/{sku}/archive", operation_id = "archive_sku", tag = "mapping",
-    params(("sku" = String, Path)),
+    params(("sku" = String, Path),
+        ("Change-Key" = Option<String>, Header, description = "Makes your requests with this key one change")),
     responses((status = 200, body = StockDetails), (status = 404, body = Problem),
         (status = 422, description = "A kit sells it, or it has quotas", body = Problem)))]
 pub(crate) async fn archive(
     State(admin): State<AdminApi>,
     Path(sku): Path<String>,
+    headers: HeaderMap,
 ) -> Result<Json<StockDetails>, Problem> {
-    admin.archive(&sku, true).await
+    admin.archive(&headers, &sku, true).await
 }
 
 /// Offers an archived SKU again.
 #[utoipa::path(post, path = "/v1/skus/{sku}/unarchive", operation_id = "unarchive_sku", tag = "mapping",
-    params(("sku" = String, Path)),
+    params(("sku" = String, Path),
+        ("Change-Key" = Option<String>, Header, description = "Makes your requests with this key one change")),
     responses((status = 200, body = StockDetails), (status = 404, body = Problem)))]
 pub(crate) async fn unarchive(
     State(admin): State<AdminApi>,
     Path(sku): Path<String>,
+    headers: HeaderMap,
 ) -> Result<Json<StockDetails>, Problem> {
-    admin.archive(&sku, false).await
+    admin.archive(&headers, &sku, false).await
 }
 
 /// The kits with their components, by name.

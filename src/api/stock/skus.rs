@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use axum::extract::State;
+use axum::http::HeaderMap;
 use connectors::kind::IdOf;
 use serde::Deserialize;
+use state::Data;
 use state::command::{ListingSpec, SkuSettings};
 use state::limits::{ALSO_LEN_MAX, LISTING_SETTINGS_MAX, NAME_LEN_MAX};
 use state::links::catalogue::Description;
 use state::skus::SkuEdit;
 use state::stock::escrow::Size;
-use state::{Command, Data};
 use utoipa::IntoParams;
 
 use crate::http::extract::{Json, Path, Query};
@@ -150,12 +151,14 @@ pub(crate) struct Left {
 ///
 /// From now on, quantities are pushed to its listings.
 #[utoipa::path(put, path = "/v1/skus/{sku}", operation_id = "put_sku",
-    tag = "mapping", params(("sku" = String, Path), Left),
+    tag = "mapping", params(("sku" = String, Path), Left,
+        ("Change-Key" = Option<String>, Header, description = "Makes your requests with this key one change")),
     request_body = SkuDefinition, responses((status = 200, body = SkuDefinition), (status = 422, body = Problem)))]
 pub(crate) async fn put(
     State(admin): State<AdminApi>,
     Path(sku): Path<String>,
     Query(Left { abandon }): Query<Left>,
+    headers: HeaderMap,
     Json(request): Json<SkuDefinition>,
 ) -> Result<Json<SkuDefinition>, Problem> {
     let sku = admin.sku(&sku);
@@ -204,7 +207,7 @@ pub(crate) async fn put(
         escrow: request.escrow.map(quota_size).transpose()?,
         abandon,
     };
-    admin.change(&Command::Map { sku: sku.clone(), settings }).await?;
+    admin.edit_sku(&headers, &sku, settings).await?;
     let definition = current_definition(&admin, &sku);
     definition.map(Json).ok_or_else(|| Problem::internal(format!("{sku:?} is gone again")))
 }

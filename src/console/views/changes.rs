@@ -5,11 +5,12 @@ use serde::Deserialize;
 
 use super::{Route, channels, files};
 use crate::filters::{self, address, counted, isolated};
-use crate::reply::{self, Done, Outcome};
+use crate::reply::{self, Done, Outcome, Rejection, Reply};
 use crate::visit::Visit;
 use client::calls;
 use model::changes::{ChangeDetails, ChangeStatus, ChangeType, DryRun, Undone};
 use model::channels::ChannelDetails;
+use model::movements::MovementDetails;
 use model::page::{ListPage, Paging};
 
 pub(super) const ROUTES: &[Route] = routes![
@@ -32,6 +33,67 @@ pub(super) fn undoable(done: Done, change: Option<u64>) -> Done {
     done.undo(address("changes/undo", &[("id", &id.to_string()), ("undo", "true")]))
 }
 
+/// Offers the undo of the change that an action's requests have made. A failed lookup does not fail the action.
+pub(crate) async fn with_undo(visit: &Visit, reply: Reply) -> Reply {
+    match reply {
+        Reply::Done(done) if !done.has_offer() => {
+            let call = calls::get_change(&format!("key:{}", visit.once()));
+            let change = visit.fetch(call).await.ok().filter(|change| change.undo_until.is_some());
+            undoable(done, change.map(|change| change.id)).into()
+        }
+        reply => reply,
+    }
+}
+
+/// A link from a movement to its change.
+pub(super) struct ChangeLink {
+    pub(super) id: u64,
+    pub(super) label: String,
+}
+
+/// Finds the change of each movement, and removes the references and reasons that only name it by its id.
+pub(super) async fn links(
+    visit: &Visit,
+    movements: &mut [MovementDetails],
+) -> Result<Vec<Option<ChangeLink>>, Rejection> {
+    let number = |text: &str, prefix: &str| text.strip_prefix(prefix)?.parse::<u64>().ok();
+    let mut links = Vec::new();
+    for movement in movements {
+        let undone = number(&movement.delivery, "undo:");
+        let counted = movement.reference.as_deref().and_then(|text| number(text, "change "));
+        let named = undone.or(counted);
+        let id = named.unwrap_or(movement.index);
+        let change = if movement.order.is_none() {
+            visit.find(calls::get_change(&id.to_string())).await?
+        } else {
+            None
+        };
+        if counted.is_some() {
+            movement.reference = None;
+        }
+        if named.is_some() {
+            let fallback = if undone.is_some() { "Undo" } else { "Count" };
+            movement.reason = change.is_none().then(|| fallback.into());
+        }
+        let prefix = if undone.is_some() { "Undone: " } else { "" };
+        links.push(
+            change.map(|change| ChangeLink { id, label: format!("{prefix}{}", title(&change)) }),
+        );
+    }
+    Ok(links)
+}
+
+/// The name of a change, after its kind if the name does not say what was done.
+fn title(change: &ChangeDetails) -> String {
+    if change.is_action {
+        change.name.clone()
+    } else if change.kind == ChangeType::Policies || change.name.is_empty() {
+        kind(change).into()
+    } else {
+        format!("{}: {}", kind(change), change.name)
+    }
+}
+
 /// The kind of a change, in a merchant's words.
 fn kind(change: &ChangeDetails) -> &str {
     match change.kind.known() {
@@ -40,7 +102,7 @@ fn kind(change: &ChangeDetails) -> &str {
         Some(ChangeType::Receipt) => "Receipt",
         Some(ChangeType::Listings) => "Links",
         Some(ChangeType::Policies) => "Rules",
-        Some(ChangeType::Skus) => "Names",
+        Some(ChangeType::Skus) => "Products",
         Some(ChangeType::Kits) => "Bundles",
         Some(ChangeType::Live) => "Going live",
         None => change.kind.name(),
@@ -86,7 +148,7 @@ struct ChangePage<'a> {
 async fn one(visit: &Visit) -> Outcome {
     let Named { id, .. } = visit.input()?;
     let change = visit.fetch(calls::get_change(&id)).await?;
-    reply::page(kind(&change), &ChangePage { visit, change: &change })
+    reply::page(title(&change), &ChangePage { visit, change: &change })
 }
 
 #[derive(Template)]

@@ -37,6 +37,7 @@ use futures::future::BoxFuture;
 
 use crate::reply::Outcome;
 use crate::visit::Visit;
+pub(crate) use changes::with_undo;
 
 /// The function that answers a request.
 pub(crate) type View = for<'a> fn(&'a Visit) -> BoxFuture<'a, Outcome>;

@@ -5,6 +5,7 @@
 //!
 //! | module | holds |
 //! | --- | --- |
+//! | `actions` | API requests that are kept as a change |
 //! | `counts` | counted levels, and their undo |
 //! | `receipts` | goods that are expected and have arrived under a reference |
 //! | `edits` | edits in shops |
@@ -15,6 +16,7 @@
 //! | `feeds` | sources that send their levels again and again |
 //! | `legacy` | the rules of earlier releases |
 
+mod actions;
 mod counts;
 mod edits;
 mod feeds;
@@ -49,6 +51,7 @@ pub use receipts::{Arrival, PurchaseTerms, Receipt, ReceiptLine, ReceivedLine};
 pub use skus::SkuRow;
 use undo::UndoRow;
 
+pub use stored::changes::actions::ActionRequest;
 pub use stored::changes::{
     Change, ChangeHeader, ChangeKind, ChangeRows, ChangeStep, Changes, RetainedRows, Undo,
 };

@@ -5,9 +5,12 @@
 //! It then *waits*, and is retried whenever a later change has been undone. A row that can never be
 //! undone *stays*.
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
+
+use stored::changes::actions::TakenReturn;
 
 use super::counts::{COUNT_UNDONE, WAS_COUNTED};
 use super::{ChangeKind, Receipt, Undo};
@@ -15,6 +18,7 @@ use crate::ledger::{MovementKind, MovementRejection, Occurrence, SkuAt};
 use crate::limits::UNDONE_PER_COMMAND_MAX;
 use crate::machine::{Engine, Work};
 use crate::order::OrderSet;
+use crate::skus::SkuMerge;
 use crate::stock::booking::NewMovement;
 use crate::{Id, Key, Reply};
 
@@ -53,6 +57,8 @@ impl Engine {
         };
         if change.undo.is_some() {
             return Reply::Done;
+        } else if change.is_final && change.header.action.is_some() {
+            return Reply::Rejected(alloc::format!("change {id} cannot be undone"));
         } else if change.is_final {
             return Reply::Rejected(alloc::format!(
                 "change {id} cannot be undone any more: later changes needed the room"
@@ -139,7 +145,7 @@ impl Engine {
     }
 
     pub(super) fn counted_since(&self, sku: &str, location: &str, later: u64) -> String {
-        if self.data.changes.by_id.contains_key(&later) {
+        if self.data.changes.by_id.get(&later).is_some_and(|later| later.header.action.is_none()) {
             alloc::format!("{sku:?} at {location}: change {later} has counted it since")
         } else {
             alloc::format!("{sku:?} at {location}: it was counted since")
@@ -157,14 +163,21 @@ impl Engine {
         match row {
             UndoRow::Count { sku, location, difference, at, previous } => {
                 let (kind, cause) = (MovementKind::Adjustment, alloc::format!("undo:{change}"));
+                // A timed import takes an action's count for an ordinary adjustment, so its undo must be one too.
+                let own = self.data.changes.by_id.get(&change);
+                let is_action = own.is_some_and(|own| own.header.action.is_some());
                 let movement = NewMovement {
                     reference: Some(alloc::format!("change {change}")),
-                    reason: Some(COUNT_UNDONE),
+                    reason: Some(if is_action { "undo of a count" } else { COUNT_UNDONE }),
                     occurred: Some(at),
                     ..NewMovement::new(work, kind, &sku, 0, &location, &cause)
                         .of_amount(-difference)
                 };
+                let first = work.effects.movements.len();
                 let recorded = self.undo_count(work, named, &movement, previous);
+                if is_action && let Some(line) = work.effects.movements.get_mut(first) {
+                    line.corrects = Some(Box::new(Occurrence::new(&named.name, change, at)));
+                }
                 recorded.map_err(|rejection| {
                     alloc::format!("{sku:?} at {location}: {}", rejection.reason())
                 })
@@ -174,6 +187,11 @@ impl Engine {
                 self.undo_receipt(change, &reference, previous);
                 Ok(())
             }
+            UndoRow::Status { sku, previous } => {
+                self.check_edit(&sku, &previous).map(|()| self.edit(work, &sku, &previous))
+            }
+            UndoRow::Returned(taken) => self.undo_return(work, change, &taken),
+            UndoRow::Renamed { from, into } => self.undo_rename(work, change, from, into),
             UndoRow::Edited(edited) => self.undo_edited(work, &edited),
             UndoRow::Live { channel } => self.set_shadow(work, &channel, true).map(drop),
             UndoRow::Mapped(mapped) => self.undo_mapped(work, mapped),
@@ -182,6 +200,41 @@ impl Engine {
                 _ => Ok(()),
             },
         }
+    }
+
+    /// Undoes a person's return. Units that the shop has restocked too stay in stock.
+    fn undo_return(
+        &mut self,
+        work: &mut Work,
+        change: u64,
+        taken: &TakenReturn,
+    ) -> Result<(), String> {
+        let offsets = self.withdraw_return(taken).ok_or("the order of the return is forgotten")?;
+        let mut result = Ok(());
+        for mut moved in offsets.into_iter().chain(taken.movements.iter().cloned()) {
+            let named = SkuAt { name: moved.sku.as_str().into(), index: change };
+            self.data.names.renames.follow(&mut moved.sku, change);
+            let undone = self.undo_moved(work, change, &named, &moved, &mut OrderedUnits::new());
+            result = result.and(undone);
+        }
+        result
+    }
+
+    fn undo_rename(
+        &mut self,
+        work: &mut Work,
+        change: u64,
+        from: String,
+        into: String,
+    ) -> Result<(), String> {
+        let renames = &self.data.names.renames;
+        if renames.since(&into, change) != into {
+            return Err(alloc::format!("{into:?}: it was renamed or merged since"));
+        } else if renames.last() == work.stamp.index {
+            // Renames are ordered by their log index, so a command can make only one.
+            return Err(alloc::format!("{into:?}: rename it to {from:?} yourself"));
+        }
+        self.merge_sku(work, &SkuMerge { from: into, into: from, is_rename: true })
     }
 
     /// Puts a receipt back as it was before a change.

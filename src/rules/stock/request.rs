@@ -52,6 +52,16 @@ impl Engine {
         work: &mut Work,
         request: &Movements,
     ) -> Result<Vec<MovementOutcome>, RequestRejection> {
+        self.movements_with(work, request, Self::movement)
+    }
+
+    /// Checks a request as a whole, and passes each of its movements to `record`.
+    pub(crate) fn movements_with(
+        &mut self,
+        work: &mut Work,
+        request: &Movements,
+        mut record: impl FnMut(&mut Self, &mut Work, &MovementRequest) -> MovementOutcome,
+    ) -> Result<Vec<MovementOutcome>, RequestRejection> {
         if request.movements.len() > limits::REQUEST_MOVEMENTS_MAX {
             return Err(RequestRejection::Invalid("too many movements in one request".into()));
         }
@@ -61,7 +71,7 @@ impl Engine {
             None
         };
         Ok(refused.unwrap_or_else(|| {
-            request.movements.iter().map(|request| self.movement(work, request)).collect()
+            request.movements.iter().map(|request| record(self, work, request)).collect()
         }))
     }
 

@@ -8,6 +8,9 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use stored::changes::actions::TakenReturn;
+use stored::changes::undo::Moved;
+
 use crate::ledger::{Movement, MovementKind, MovementRejection};
 use crate::limits::{ORDER_KEEP_MS, ORDER_RETURNS_MAX, QUANTITY_MAX, RETURNED_ORDERS_MAX};
 use crate::locations::LocationKind;
@@ -168,6 +171,37 @@ impl Engine {
             }
         }
         Ok(())
+    }
+
+    /// Removes a return from the totals of its sale. Returns the adjustments that offset the
+    /// shop's restock of the same goods. They must be undone too, so that the restock counts again.
+    pub(crate) fn withdraw_return(&mut self, taken: &TakenReturn) -> Option<Vec<Moved>> {
+        let order = self.order(&taken.order)?;
+        let key = self.data.returns_key(&taken.order, &order);
+        let mut returns = self.data.returns.get(key)?.clone();
+        let position = returns.taken.iter().rposition(|goods| *goods == taken.goods)?;
+        returns.taken.remove(position);
+        let home = self.shipped_from(&taken.order, &order, self.data.current_sku(&taken.goods.sku));
+        let mut offsets = Vec::new();
+        for moved in &taken.movements {
+            let mut restocked = moved.quantity.floor();
+            for (part, unmatched) in &mut returns.unmatched {
+                if self.data.current_sku(part) == self.data.current_sku(&moved.sku) {
+                    let units = restocked.min(*unmatched);
+                    *unmatched -= units;
+                    restocked -= units;
+                }
+            }
+            offsets.extend(home.clone().map(|location| Moved {
+                kind: MovementKind::Adjustment,
+                quantity: (-restocked).into(),
+                location,
+                ..moved.clone()
+            }));
+        }
+        returns.unmatched.retain(|(_, units)| *units > 0);
+        *self.data.returns_mut().get_mut(key)? = returns;
+        Some(offsets)
     }
 
     /// The stock that one unit of a line takes. Restocks are matched by their movements, which have whole units.

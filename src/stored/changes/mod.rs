@@ -6,12 +6,14 @@
 //!
 //! | module | holds |
 //! | --- | --- |
+//! | `actions` | API requests that are kept as a change |
 //! | `receipts` | expected and arrived goods |
 //! | `listings`, `skus` | rows that edit the listings or the data of a SKU |
 //! | `live` | quantities from before a channel went live |
 //! | `undo` | the rows that an undo needs |
 //! | `feeds` | stock feeds |
 
+pub mod actions;
 pub mod feeds;
 pub mod listings;
 pub mod live;
@@ -27,6 +29,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use types::policy::Policy;
 
+use crate::changes::actions::ActionName;
 use crate::changes::feeds::{FeedEvent, HeldFile, StockFeed};
 use crate::changes::listings::SkuListings;
 use crate::changes::live::PreviousQuantity;
@@ -129,7 +132,7 @@ pub struct ChangeHeader {
     pub kind: ChangeKind,
     /// Its name for people, such as that of its file.
     pub name: String,
-    /// Hash of its content.
+    /// Hash of its content, or of the key of an action.
     pub digest: Key,
     /// The number of its rows.
     pub rows: u64,
@@ -148,6 +151,9 @@ pub struct ChangeHeader {
     /// For a receipt: the terms of its purchase order, also those from earlier files.
     #[serde(with = "formats::since_4")]
     pub terms: PurchaseTerms,
+    /// Set for an action, which has requests instead of pieces.
+    #[serde(with = "formats::since_5")]
+    pub action: Option<ActionName>,
 }
 
 /// A change that was begun.
@@ -171,7 +177,7 @@ pub struct Change {
     pub waiting: u32,
     /// The size of both.
     pub bytes: u64,
-    /// True if the pieces were dropped to make room. Then it cannot be undone.
+    /// True if it cannot be undone: it is a permanent action, or its pieces were dropped to make room.
     pub is_final: bool,
     /// Set once somebody undoes it. The undo is finished when no piece is left.
     pub undo: Option<Undo>,
@@ -355,7 +361,7 @@ impl Changes {
             )
         };
         let follows = |change: &Change| match (header.kind, &header.feed) {
-            (ChangeKind::Levels, None) => is_stock(change),
+            (ChangeKind::Levels, None) => is_stock(change) && change.header.action.is_none(),
             (ChangeKind::Levels, feed) => change.header.feed == *feed,
             _ => is_same(change),
         };

@@ -16,11 +16,13 @@ use serde::{Deserialize, Serialize};
 use types::movement::MovementKind;
 use types::policy::Policy;
 
+use crate::changes::actions::TakenReturn;
 use crate::changes::listings::Mapped;
 use crate::changes::receipts::Receipt;
 use crate::changes::skus::Edited;
 use crate::changes::{Changes, RetainedRows};
 use crate::ledger::{LevelCount, Movement, Occurrence, SkuAt};
+use crate::skus::SkuEdit;
 use crate::skus::renames::Renames;
 use crate::{Amount, Key, Millis, Packed};
 
@@ -51,6 +53,15 @@ pub enum UndoRow {
     Edited(Box<Edited>),
     /// It ended the shadow mode of a channel.
     Live { channel: String },
+    /// It took goods back from an order.
+    #[serde(rename = "since 5: Returned")]
+    Returned(Box<TakenReturn>),
+    /// It renamed a SKU.
+    #[serde(rename = "since 5: Renamed")]
+    Renamed { from: String, into: String },
+    /// It archived a SKU, ended the tracking of its stock, or did the opposite.
+    #[serde(rename = "since 5: Status")]
+    Status { sku: String, previous: SkuEdit },
 }
 
 /// The part of a [`Movement`] that its opposite needs.
@@ -94,7 +105,7 @@ impl UndoRow {
     pub fn renamed(&self, renames: &Renames, change: u64) -> Self {
         let mut row = self.clone();
         match &mut row {
-            Self::Count { sku, .. } => renames.follow(sku, change),
+            Self::Count { sku, .. } | Self::Status { sku, .. } => renames.follow(sku, change),
             Self::Moved(Moved { sku, added, .. }) => renames.follow(sku, change.max(*added)),
             Self::Receipt { previous, .. } => previous.follow(renames),
             Self::Mapped(mapped) => mapped.follow(renames, change),
@@ -103,7 +114,7 @@ impl UndoRow {
                 renames.follow_policies(policies, change);
             }
             Self::Edited(edited) => edited.follow(renames, change),
-            Self::Live { .. } => {}
+            Self::Live { .. } | Self::Returned(_) | Self::Renamed { .. } => {}
         }
         row
     }

@@ -348,6 +348,9 @@ pub enum ApiRequest {
     /// Replaces or removes one of the settings.
     #[serde(rename = "since 4: Setting")]
     Setting(String, Option<crate::channel::connections::Sealed>),
+    /// A request that is kept as a change, together with others that have the same key.
+    #[serde(rename = "since 5: Action")]
+    Action(Key, crate::changes::actions::ActionRequest),
 }
 
 /// An order that a person closes.

@@ -16,6 +16,7 @@ use types::kit::Parts;
 use types::policy::Policy;
 use types::quota::QuotaEventKind;
 
+use crate::changes::actions::ActionRequest;
 use crate::changes::{ChangeRows, ChangeStep};
 use crate::collections::Visitor;
 use crate::collections::buckets::Buckets;
@@ -224,7 +225,12 @@ impl Command {
             Command::Rebalance(Some(skus)) => skus.iter_mut().for_each(update),
             Command::PushNow { sku: Some(sku), .. } => update(sku),
             Command::Request { request, .. } => match request {
-                ApiRequest::Movements(request) => {
+                ApiRequest::Action(_, ActionRequest::EditSku(sku, settings)) => {
+                    update(sku);
+                    settings.components.iter_mut().flatten().for_each(|(part, _)| update(part));
+                }
+                ApiRequest::Movements(request)
+                | ApiRequest::Action(_, ActionRequest::Movements(request)) => {
                     request.movements.iter_mut().for_each(|movement| update(&mut movement.sku));
                 }
                 ApiRequest::Hold(request) => {

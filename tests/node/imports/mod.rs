@@ -1,5 +1,6 @@
 //! Files, their previews and their undo.
 
+mod actions;
 mod changes;
 mod edits;
 mod feeds;

@@ -68,14 +68,17 @@ pub(super) async fn correct(visit: &Visit) -> Outcome {
     let default = visit.fetch(calls::get_locations()).await?;
     let location =
         location.or(default.locations.into_iter().next()).unwrap_or_else(|| "main".into());
-    let setting = |from: i64, to: &str, reason: &str| {
-        let place = [("sku", sku.as_str()), ("location", &location)];
-        address(
-            "stock/correct",
-            &[&place[..], &[("from", &from.to_string()), ("to", to), ("reason", reason)]].concat(),
-        )
+    let setting = |from: i64| {
+        let from = from.to_string();
+        let fields = [
+            ("sku", sku.as_str()),
+            ("location", &location),
+            ("from", &from),
+            ("to", &to),
+            ("reason", reason),
+        ];
+        address("stock/correct", &fields)
     };
-    let undo = |from: i64, to: &str| setting(from, to, "Undo of a correction") + "&sure=true";
     let units = match typed {
         OnHand::Counted(units) => units,
         OnHand::Changed(more) => {
@@ -83,7 +86,7 @@ pub(super) async fn correct(visit: &Visit) -> Outcome {
                 .await??;
             let now = current(visit, &sku).await?.at(&location).on_hand;
             let done = Done::new(format!("{name} has {} on hand now ({more:+}).", grouped(now)));
-            return Ok(done.undo(undo(now, &format!("{:+}", -more))).into());
+            return Ok(done.into());
         }
     };
     let mut refused = Rejection::new("");
@@ -103,12 +106,12 @@ pub(super) async fn correct(visit: &Visit) -> Outcome {
                 grouped(from),
                 grouped(now)
             );
-            return Err(conflict(cause)
-                .offer(format!("Set it to {} anyway", grouped(units)), setting(now, &to, reason)));
+            return Err(
+                conflict(cause).offer(format!("Set it to {} anyway", grouped(units)), setting(now))
+            );
         }
         match record(visit, vec![typed.adjustment(&stock, &location, reason)]).await? {
-            Ok(()) if from < 0 || from == units => return Ok(done.into()),
-            Ok(()) => return Ok(done.undo(undo(units, &from.to_string())).into()),
+            Ok(()) => return Ok(done.into()),
             Err(cause) => refused = cause,
         }
     }
@@ -287,7 +290,7 @@ pub(super) async fn rename(visit: &Visit) -> Outcome {
     }
     let to = visit.fetch(calls::rename_sku(&sku, &RenameRequest { to })).await?.sku;
     let done = Done::new(format!("{} is now {}.", isolated(&sku), isolated(&to)));
-    Ok(done.undo(address("stock/rename", &[("sku", &to), ("to", &sku)])).then(page_of(&to)).into())
+    Ok(done.then(page_of(&to)).into())
 }
 
 #[derive(Deserialize)]
@@ -329,6 +332,5 @@ pub(super) async fn archive(visit: &Visit) -> Outcome {
         (calls::unarchive_sku(&sku), "is offered again")
     };
     visit.call(call).await?;
-    let undo = address("stock/archive", &[("sku", &sku), ("archived", &(!archived).to_string())]);
-    Ok(Done::new(format!("{} {effect}.", isolated(&sku))).undo(undo).into())
+    Ok(Done::new(format!("{} {effect}.", isolated(&sku))).into())
 }

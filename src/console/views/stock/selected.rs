@@ -101,24 +101,17 @@ pub(super) async fn edit(visit: &Visit) -> Outcome {
             ));
         }
     }
-    let mut undo = vec![
-        ("location", location.clone()),
-        ("reason", "Undo of a correction".into()),
-        ("sure", "true".into()),
-    ];
     for [sku, from, to] in rows(visit, ["sku", "from", "to"])? {
         if to.trim() == from || to.trim().is_empty() {
             continue;
         }
         let (name, stock) = (isolated(&sku), current(visit, &sku).await?);
         let (typed, now) = (OnHand::read(&name, &to)?, stock.at(&location).on_hand);
-        let more = match typed {
-            OnHand::Changed(more) => more,
-            OnHand::Counted(units) if units == now => continue,
-            OnHand::Counted(units) if now.to_string() == from || visit.has("overwrite") => {
-                units.saturating_sub(now)
+        if let OnHand::Counted(units) = typed {
+            if units == now {
+                continue;
             }
-            OnHand::Counted(_) => {
+            if now.to_string() != from && !visit.has("overwrite") {
                 let cause = format!(
                     "{name} went to {} on hand while you were typing. Nothing was saved.",
                     grouped(now)
@@ -127,25 +120,16 @@ pub(super) async fn edit(visit: &Visit) -> Outcome {
                     conflict(cause).offer("Save mine anyway", visit.repeat_url("overwrite"))
                 );
             }
-        };
+        }
         movements.push(typed.adjustment(&stock, &location, reason));
-        undo.extend([
-            ("sku", sku),
-            ("from", "0".into()),
-            ("to", format!("{:+}", more.saturating_neg())),
-        ]);
     }
-    let mut done = Done::new(format!(
+    let done = Done::new(format!(
         "Saved: {} and {}.",
         counted(movements.len(), "stock level"),
         counted(points.len(), "reorder point")
     ));
     if !movements.is_empty() {
         record(visit, movements).await??;
-        if points.is_empty() {
-            let undo: Vec<_> = undo.iter().map(|(name, value)| (*name, value.as_str())).collect();
-            done = done.undo(address("stock/edit", &undo));
-        }
     }
     for (sku, definition) in points {
         visit.call(calls::put_sku(&sku, &definition)).await?;

@@ -7,6 +7,7 @@ use super::chart::Chart;
 use super::shown::Shown;
 use crate::filters;
 use crate::reply::{self, Outcome};
+use crate::views::changes::{self, ChangeLink};
 use crate::views::channels;
 use crate::visit::Visit;
 use client::calls;
@@ -39,7 +40,15 @@ struct SkuPage<'a> {
     off_sale: Vec<OffSaleUnits>,
     chart: Chart,
     history: ListPage<MovementDetails>,
+    /// The change of each movement.
+    links: Vec<Option<ChangeLink>>,
     is_older: bool,
+}
+
+impl SkuPage<'_> {
+    fn rows(&self) -> Vec<(&MovementDetails, Option<&ChangeLink>)> {
+        self.history.items.iter().zip(self.links.iter().map(Option::as_ref)).collect()
+    }
 }
 
 pub(super) async fn page(visit: &Visit) -> Outcome {
@@ -61,10 +70,13 @@ pub(super) async fn page(visit: &Visit) -> Outcome {
     let days = DaysQuery { days: Some(30), time_zone: Some(visit.zone().into()) };
     let days = visit.fetch(calls::get_stock_days(sku).query(&days)).await?;
     let paging = Paging { limit: Some(MOVEMENTS), cursor: older };
+    let mut history = visit.fetch(calls::list_movements(sku).query(&paging)).await?;
+    let links = changes::links(visit, &mut history.items).await?;
     let page = SkuPage {
         visit,
         definition: visit.fetch(calls::get_sku(sku)).await?,
-        history: visit.fetch(calls::list_movements(sku).query(&paging)).await?,
+        history,
+        links,
         is_older: paging.cursor.is_some(),
         chart: Chart::new(&days.days),
         stock: &stock,

@@ -6,7 +6,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use crate::Data;
-use crate::changes::{ChangeRows, ChangeStep};
+use crate::changes::{ActionRequest, ChangeRows, ChangeStep};
 use crate::channel::{Channel, Definition};
 use crate::command::{ApiRequest, Command, Fact, Segment};
 use crate::erp::ErpFact;
@@ -88,7 +88,12 @@ impl Engine {
             Command::PutPlaces { places, sums, .. } => {
                 places.values_mut().flatten().chain(sums.values_mut().flatten()).for_each(location);
             }
-            Command::Request { request: ApiRequest::Movements(request), .. } => {
+            Command::Request {
+                request:
+                    ApiRequest::Movements(request)
+                    | ApiRequest::Action(_, ActionRequest::Movements(request)),
+                ..
+            } => {
                 let movements = request.movements.iter_mut();
                 movements
                     .flat_map(|request| {

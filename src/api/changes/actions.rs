@@ -1,0 +1,51 @@
+//! The header `Change-Key`, which makes requests one change that can be undone.
+//!
+//! It is a header because nodes of earlier releases refuse unknown parameters.
+
+use axum::http::HeaderMap;
+use state::changes::ActionRequest;
+use state::command::reply::RequestOutcome;
+use state::command::{ApiRequest, SkuSettings};
+use state::limits::NAME_LEN_MAX;
+use state::{Command, Key};
+
+use crate::http::propose::requester;
+use crate::{AdminApi, Problem};
+use model::changes::CHANGE_KEY;
+use node::escrow::Requester;
+
+/// The hash of a change key. Each token has its own keys.
+pub(super) fn hashed(token: Option<&str>, key: &str) -> Key {
+    connectors::key(["action", token.unwrap_or_default(), key].join("\0").as_bytes())
+}
+
+impl AdminApi {
+    /// The hash of a request's change key. The key is ignored while a member may run release 0.4.
+    pub(crate) fn action_key(&self, headers: &HeaderMap) -> Result<Option<Key>, Problem> {
+        let Some(value) = headers.get(CHANGE_KEY) else { return Ok(None) };
+        let text = value.to_str().ok().filter(|text| (1..=NAME_LEN_MAX).contains(&text.len()));
+        let text = text.ok_or_else(|| {
+            Problem::bad_request(format!("Change-Key: 1 to {NAME_LEN_MAX} printable characters"))
+        })?;
+        let key = hashed(requester(headers, &[])?.token, text);
+        Ok((!self.read().state().before_0_5()).then_some(key))
+    }
+
+    /// Changes the settings of a SKU, as a change if the request has a change key.
+    pub(crate) async fn edit_sku(
+        &self,
+        headers: &HeaderMap,
+        sku: &str,
+        settings: SkuSettings,
+    ) -> Result<(), Problem> {
+        let Some(key) = self.action_key(headers)? else {
+            return self.change(&Command::Map { sku: sku.into(), settings }).await;
+        };
+        let sender = Requester { idempotency: None, token: requester(headers, &[])?.token };
+        let edit = ActionRequest::EditSku(sku.into(), Box::new(settings));
+        match self.submit_as(sender, ApiRequest::Action(key, edit)).await?.1 {
+            RequestOutcome::Changed(Err(reason)) => Err(Problem::unprocessable("rejected", reason)),
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,319 @@
+//! Keeps the requests of an *action*, such as a saved form or a command, as one change.
+//!
+//! Each request follows its usual rule and gets its usual response. Only a request with an effect
+//! begins or extends a change, so a refused or repeated one leaves no trace.
+
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use stored::changes::actions::{ActionName, ActionRequest, TakenReturn};
+
+use super::undo::UndoRow;
+use super::{Change, ChangeHeader, ChangeKind, SkuRow, later_than};
+use crate::command::reply::RequestOutcome;
+use crate::command::{CloseOrder, MovementRequest, SkuSettings};
+use crate::ledger::MovementKind;
+use crate::limits::ACTIONS_PER_TOKEN_MAX;
+use crate::machine::{Engine, Work};
+use crate::order::OrderId;
+use crate::skus::{SkuEdit, SkuMerge};
+use crate::stock::returns::ReturnedGoods;
+use crate::{Key, MovementOutcome, Reply};
+
+/// The most effects that the summary of an action names.
+const NAMED_EFFECTS_MAX: u64 = 5;
+
+/// The effect of a request on one SKU or order.
+struct Effect {
+    kind: ChangeKind,
+    name: ActionName,
+    /// The object of a name for several such effects.
+    plural: &'static str,
+    summary: String,
+    /// `None` if the effect cannot be undone.
+    undo: Option<Vec<UndoRow>>,
+}
+
+impl Effect {
+    fn new(verb: &str, object: &str, summary: String, undo: Option<Vec<UndoRow>>) -> Self {
+        let name = ActionName { verb: verb.into(), object: object.into() };
+        Self { kind: ChangeKind::Movements, name, plural: "several products", summary, undo }
+    }
+
+    /// Adds the effect to the description of its change.
+    fn describe(&self, change: &mut Change) {
+        let header = &mut change.header;
+        let name = header.action.get_or_insert_with(|| self.name.clone());
+        if name.verb != self.name.verb {
+            name.verb = "Edited".into();
+        }
+        if name.object != self.name.object {
+            name.object = self.plural.into();
+        }
+        header.name = format!("{} {}", name.verb, name.object);
+        match header.rows {
+            0 => header.summary.clone_from(&self.summary),
+            1..NAMED_EFFECTS_MAX => header.summary.extend(["; ", self.summary.as_str()]),
+            NAMED_EFFECTS_MAX => header.summary.push_str("; and more"),
+            _ => {}
+        }
+        // The kind decides who may undo the change, and edits of SKUs need the wider scope.
+        if header.kind != ChangeKind::Skus {
+            header.kind = self.kind;
+        }
+        header.rows += 1;
+        change.through = header.rows;
+    }
+}
+
+/// The effect of a movement that is no count.
+fn movement_effect(request: &MovementRequest, undo: Option<Vec<UndoRow>>) -> Effect {
+    let MovementRequest { kind, sku, quantity, location, to_location, .. } = request;
+    let verb = match kind {
+        MovementKind::Receipt => "Received",
+        MovementKind::Incoming => "Ordered",
+        MovementKind::Transfer => "Transferred",
+        MovementKind::Return => "Returned",
+        MovementKind::Sale => "Sold",
+        MovementKind::Cancellation => "Cancelled a sale of",
+        MovementKind::Fulfilment => "Shipped",
+        _ => "Adjusted",
+    };
+    let summary = match (kind, to_location) {
+        (MovementKind::Transfer, Some(to)) => format!("{sku}: {quantity} from {location} to {to}"),
+        (MovementKind::Adjustment, _) => format!("{sku}: {quantity:+} at {location}"),
+        _ => format!("{sku}: {quantity} at {location}"),
+    };
+    Effect::new(verb, sku, summary, undo)
+}
+
+/// The effect of an edit of a SKU, without its undo rows.
+fn edit_effect(sku: &str, settings: &SkuSettings, is_new: bool) -> Effect {
+    let edit = &settings.edit;
+    let verb = match (edit.is_archived, edit.is_discontinued) {
+        _ if is_new => "Added",
+        (Some(true), _) => "Archived",
+        (Some(false), _) => "Unarchived",
+        (None, Some(true)) => "Discontinued",
+        _ => "Edited",
+    };
+    let fields = [
+        is_new.then_some("new product"),
+        edit.description.name.as_ref().and(Some("name")),
+        edit.description.barcode.as_ref().and(Some("barcode")),
+        edit.description.picture.as_ref().and(Some("picture")),
+        edit.cost.and(Some("cost")),
+        settings.low_at.and(Some("reorder point")),
+        settings.components.as_ref().and(Some("bundle parts")),
+        (settings.listings.is_some() || settings.more.is_some()).then_some("listings"),
+        settings.backorder.and(Some("backorder limit")),
+        settings.escrow.as_ref().and(Some("quotas")),
+        edit.is_stockless.and(Some("stock tracking")),
+        edit.is_discontinued.map(|is| if is { "discontinued" } else { "reordered again" }),
+        edit.is_archived.map(|is| if is { "archived" } else { "offered again" }),
+    ];
+    let summary = format!("{sku}: {}", fields.into_iter().flatten().collect::<Vec<_>>().join(", "));
+    Effect { kind: ChangeKind::Skus, ..Effect::new(verb, sku, summary, None) }
+}
+
+impl Engine {
+    /// Carries out a request of the action with this key.
+    pub fn act(&mut self, work: &mut Work, key: Key, request: ActionRequest) -> RequestOutcome {
+        let result = match request {
+            ActionRequest::Movements(request) => {
+                let mut effects = Vec::new();
+                let outcomes = self.movements_with(work, &request, |engine, work, movement| {
+                    engine.move_in_action(work, movement, &mut effects)
+                });
+                self.keep_effects(work, key, effects);
+                return outcomes.map_or_else(RequestOutcome::Refused, RequestOutcome::Movements);
+            }
+            ActionRequest::EditSku(sku, settings) => self.edit_in_action(work, &sku, *settings),
+            ActionRequest::MergeSku(request) => self.merge_in_action(work, &request),
+            ActionRequest::Return(order, goods) => {
+                self.return_in_action(work, order, goods).map(Some)
+            }
+            ActionRequest::CloseOrder(request) => self.close_in_action(work, &request).map(Some),
+        };
+        RequestOutcome::Changed(
+            result.map(|effect| self.keep_effects(work, key, effect.into_iter().collect())),
+        )
+    }
+
+    /// Adds the effects of one request to the change of its action.
+    fn keep_effects(&mut self, work: &mut Work, key: Key, effects: Vec<Effect>) {
+        if effects.is_empty() {
+            return;
+        }
+        let is_final = effects.iter().any(|effect| effect.undo.is_none());
+        let mut rows = effects.iter().flat_map(|effect| effect.undo.iter().flatten());
+        let has_count = rows.any(|row| matches!(row, UndoRow::Count { .. }));
+        // A count names its change by the log index, and undo rows have the SKU names of that index.
+        let open = self.data.changes.of_action(&key).filter(|(id, change)| {
+            change.undo.is_none()
+                && change.is_final == is_final
+                && !has_count
+                && self.data.names.renames.last() < **id
+        });
+        let open = open.map(|(id, _)| *id);
+        let id = open.unwrap_or_else(|| self.begin_action(work, key));
+        let changes = self.data.changes_mut();
+        let Some(change) = changes.get_mut(id) else { return };
+        (change.is_final, change.touched) = (is_final, work.stamp.now);
+        let mut undo = Vec::new();
+        for effect in effects {
+            effect.describe(change);
+            undo.extend(effect.undo.unwrap_or_default());
+        }
+        changes.keep(id, &undo);
+    }
+
+    /// Begins the change of an action. A busy token displaces its own actions, not those of others.
+    fn begin_action(&mut self, work: &mut Work, key: Key) -> u64 {
+        let changes = self.data.changes_mut();
+        let is_own = |change: &Change| change.header.action.is_some() && change.by == work.token;
+        if changes.by_id.len() >= ACTIONS_PER_TOKEN_MAX
+            && changes.by_id.values().filter(|change| is_own(change)).count()
+                >= ACTIONS_PER_TOKEN_MAX
+            && let Some(oldest) = changes
+                .oldest(|change| is_own(change) && (change.undo.is_none() || change.chunks == 0))
+        {
+            changes.forget(oldest);
+        }
+        self.begin_new(work, ChangeHeader { digest: key, ..ChangeHeader::default() })
+    }
+
+    fn move_in_action(
+        &mut self,
+        work: &mut Work,
+        request: &MovementRequest,
+        effects: &mut Vec<Effect>,
+    ) -> MovementOutcome {
+        let MovementRequest { sku, location, .. } = request;
+        let before = self.data.level(sku, location).unwrap_or_default();
+        let first = work.effects.movements.len();
+        let outcome = self.movement(work, request);
+        if !matches!(outcome, MovementOutcome::Applied) {
+            return outcome;
+        }
+        effects.push(if request.count.is_some() {
+            let after = self.data.level(sku, location).unwrap_or_default();
+            let row = UndoRow::Count {
+                sku: sku.clone(),
+                location: location.clone(),
+                difference: after.exact_on_hand() - before.exact_on_hand(),
+                at: later_than(request.occurred_ms, work.stamp.now),
+                previous: before.count,
+            };
+            let summary = format!("{sku}: {} → {} at {location}", before.on_hand, after.on_hand);
+            Effect::new("Counted", sku, summary, Some(alloc::vec![row]))
+        } else {
+            // An undo follows the movements, which have whole units.
+            let is_whole = self.data.kits.recipe(sku).iter().all(|(_, each)| each.is_whole());
+            let undo = is_whole.then(|| self.rows_of_movements(work, first, Some(request.key)));
+            movement_effect(request, undo)
+        });
+        outcome
+    }
+
+    fn edit_in_action(
+        &mut self,
+        work: &mut Work,
+        sku: &str,
+        settings: SkuSettings,
+    ) -> Result<Option<Effect>, String> {
+        let status = |engine: &Self| engine.data.stock.get(sku).map(|stock| stock.status);
+        let before = status(self);
+        let mut effect = edit_effect(sku, &settings, before.is_none());
+        let SkuSettings { listings, more, escrow, backorder, .. } = &settings;
+        if listings.is_some() || more.is_some() || escrow.is_some() || backorder.is_some() {
+            // Undo rows do not hold these settings.
+            return match self.map(work, sku, settings) {
+                Reply::Rejected(reason) => Err(reason),
+                _ => Ok(Some(effect)),
+            };
+        }
+        let SkuSettings { components, low_at, edit, .. } = settings;
+        self.check_edit(sku, &edit)?;
+        let SkuEdit { description, is_stockless, is_archived, is_discontinued, cost } = edit;
+        let row =
+            SkuRow { sku: sku.into(), description, components, low_at, cost, is_discontinued };
+        let mut undo = Vec::new();
+        if let MovementOutcome::Rejected(reason) = self.edit_for_change(work, row, &mut undo) {
+            return Err(reason);
+        }
+        self.edit(work, sku, &SkuEdit { is_stockless, is_archived, ..SkuEdit::default() });
+        let [was, is] = [before, status(self)].map(Option::unwrap_or_default);
+        let previous = SkuEdit {
+            is_stockless: (was.is_stockless != is.is_stockless).then_some(was.is_stockless),
+            is_archived: (was.is_archived != is.is_archived).then_some(was.is_archived),
+            ..SkuEdit::default()
+        };
+        if previous != SkuEdit::default() {
+            undo.push(UndoRow::Status { sku: sku.into(), previous });
+        }
+        if undo.is_empty() {
+            return Ok(None);
+        }
+        effect.undo = Some(undo);
+        Ok(Some(effect))
+    }
+
+    fn merge_in_action(
+        &mut self,
+        work: &mut Work,
+        request: &SkuMerge,
+    ) -> Result<Option<Effect>, String> {
+        let from = String::from(self.data.sku_named(&request.from));
+        self.merge_sku(work, request)?;
+        let into = String::from(self.data.current_sku(&from));
+        if from == into {
+            return Ok(None);
+        }
+        let summary = format!("{from} is now {into}");
+        let effect = if request.is_rename {
+            let row = UndoRow::Renamed { from: from.clone(), into };
+            Effect::new("Renamed", &from, summary, Some(alloc::vec![row]))
+        } else {
+            Effect::new("Merged", &from, summary, None)
+        };
+        Ok(Some(Effect { kind: ChangeKind::Skus, ..effect }))
+    }
+
+    fn return_in_action(
+        &mut self,
+        work: &mut Work,
+        order: OrderId,
+        goods: ReturnedGoods,
+    ) -> Result<Effect, String> {
+        let first = work.effects.movements.len();
+        self.take_return(work, &order, goods.clone())?;
+        let rows = self.rows_of_movements(work, first, None).into_iter();
+        let movements = rows.filter_map(|row| match row {
+            UndoRow::Moved(moved) if moved.kind == MovementKind::Return => Some(moved),
+            _ => None,
+        });
+        let ReturnedGoods { sku, sellable, damaged } = goods.clone();
+        let summary = format!(
+            "{sku}: {sellable} sellable and {damaged} damaged, from {}",
+            self.order_label(&order)
+        );
+        let taken = TakenReturn { order, goods, movements: movements.collect() };
+        let row = UndoRow::Returned(Box::new(taken));
+        Ok(Effect::new("Returned", &sku, summary, Some(alloc::vec![row])))
+    }
+
+    fn close_in_action(&mut self, work: &mut Work, request: &CloseOrder) -> Result<Effect, String> {
+        self.close_order(work, request)?;
+        let order = self.order_label(&OrderId::new(&request.channel, &request.order));
+        let summary = format!("{order}: {}", request.outcome.name());
+        Ok(Effect { plural: "several orders", ..Effect::new("Closed", &order, summary, None) })
+    }
+
+    fn order_label(&self, id: &OrderId) -> String {
+        let name = self.order(id).and_then(|order| order.name);
+        format!("{} order {}", id.channel, name.as_deref().unwrap_or(&id.id))
+    }
+}

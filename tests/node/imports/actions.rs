@@ -1,0 +1,40 @@
+//! Promise: each command, and the requests with one `Change-Key`, are a change that can be undone.
+
+use serde_json::json;
+use testkit::{Cluster, TOKEN};
+
+use crate::imports::files::done;
+
+// A mistyped command would need its opposite typed by hand, and programs would flood the list.
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_and_keyed_requests_are_changes() {
+    let cluster = Cluster::start(1, |_| ()).await;
+    let node = &cluster.nodes[0];
+    for (command, name) in [
+        ("stock receive MUG 20", "Received MUG"),
+        ("sku set MUG --name Mug", "Edited MUG"),
+        ("sku archive MUG", "Archived MUG"),
+        ("sku unarchive MUG", "Unarchived MUG"),
+        ("stock count MUG 7", "Counted MUG"),
+    ] {
+        done(node, &command.split(' ').collect::<Vec<_>>());
+        assert_eq!(node.get("/v1/changes/last").await["name"], name);
+    }
+    let receipt = |id: &str| json!({ "movements": [{ "id": id, "kind": "receipt", "sku": "MUG", "quantity": 1 }] });
+    assert_eq!(node.post("/v1/movements", &receipt("program")).await.status, 200);
+    done(node, &["change", "undo", "last", "--yes"]);
+    assert_eq!(node.get("/v1/stock/MUG").await["on_hand"], 21);
+
+    let (token, long) = (format!("Bearer {TOKEN}"), "k".repeat(257));
+    for (id, key, status) in
+        [("a", "k", 200), ("a", "k", 200), ("b", "k", 200), ("c", long.as_str(), 400)]
+    {
+        let headers = [("authorization", token.as_str()), ("change-key", key)];
+        let response = node.api("POST", "/v1/movements", &headers, receipt(id).to_string()).await;
+        assert_eq!(response.unwrap().status, status);
+    }
+    assert_eq!(node.get("/v1/changes/key:k").await["rows"], 2);
+    assert_eq!(node.post("/v1/changes/key:other/undo", &json!({})).await.status, 404);
+    assert_eq!(node.post("/v1/changes/key:k/undo", &json!({})).await.status, 200);
+    assert_eq!(node.get("/v1/stock/MUG").await["on_hand"], 21);
+}
