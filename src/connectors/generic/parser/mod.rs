@@ -113,12 +113,12 @@ impl Envelope {
         self.sent_ms()?.ok_or_else(|| "timestamp is missing".into())
     }
 
-    /// The time of an order's change. A `version` that is a counter or in seconds gives way to the timestamp.
+    /// The time of an order's change. A `version` that is a counter or in seconds gives way to a valid timestamp.
     fn version(&self, version: Option<&Scalar>) -> Result<u64, String> {
         let Some(version) = version else { return self.timestamp_ms() };
         let ms = milliseconds(version)?;
         let is_counter = matches!(version, Scalar::Number(_)) && ms < VERSION_MS_MIN;
-        if is_counter { self.timestamp_ms() } else { Ok(ms) }
+        Ok(if is_counter { self.timestamp_ms().unwrap_or(ms) } else { ms })
     }
 
     fn shown(&self) -> Result<Fact, String> {

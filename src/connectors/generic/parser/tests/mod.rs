@@ -73,6 +73,18 @@ fn the_sample_shows_a_quantity() {
     assert_eq!(untimed.understood, ParseResult::Facts(vec![shown(42)]));
 }
 
+// Release 0.4 merges such an event into an order that it knows.
+#[test]
+fn a_counter_needs_no_timestamp() {
+    let lines = json!([{ "id": 1, "sku": "TEE-M", "quantity": 2 }]);
+    let data = json!({ "order": 7, "version": 5, "lines": lines });
+    for timestamp in [Value::Null, json!(THREE)] {
+        let parsed =
+            parse(&json!({ "type": "order.updated", "timestamp": timestamp, "data": data }));
+        assert_eq!(parsed.understood, ParseResult::Facts(vec![image(5, true, vec![line(2, 0)])]));
+    }
+}
+
 #[test]
 fn orders_are_images_versioned_by_themselves_or_by_the_message() {
     let lines = json!([{ "id": 1, "sku": "TEE-M", "quantity": 2 }]);
