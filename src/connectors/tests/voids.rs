@@ -72,6 +72,38 @@ fn a_refund_may_have_the_id_of_a_shipment() {
     ends(&[&shipped(0, 0), &left, &back], &[("MUG", (-1, 0))]);
 }
 
+// The second report would put a sold unit on sale.
+#[test]
+fn a_cancellation_in_both_forms_frees_its_units_once() {
+    let lowered = |minute: u64, fulfilled: i64| {
+        let line = json!({ "id": 1, "sku": "MUG", "quantity": 1, "fulfilled": fulfilled });
+        webshop_event("order.updated", &at(minute), &json!({ "order": 5, "lines": [line] }))
+    };
+    let (placed, refund) = (shipped(0, 0), removal(1, 1, Some("cancelled")));
+    ends(&[&placed, &refund, &lowered(1, 0), &lowered(5, 0)], &[("MUG", (0, 1))]);
+    ends(&[&placed, &refund, &lowered(5, 1)], &[("MUG", (-1, 0))]);
+    // A later edit is a second cancellation.
+    ends(&[&placed, &refund, &lowered(5, 0)], &[]);
+}
+
+// The audit would pass while the ledger lacks the units of an open order.
+#[test]
+fn an_audit_finds_a_lost_void() {
+    let differs = |recorded: &[&Told], listed: &[&Told]| {
+        let all: Vec<_> = listed.iter().flat_map(|told| told.1.clone()).collect();
+        played(recorded).audit_order("webshop", &all).is_some()
+    };
+    let (left, voided) = (shipped(1, 2), shipped(2, 0));
+    assert!(differs(&[&left], &[&voided]));
+    assert!(differs(&[&left], &[&shipped(1, 0)]));
+    assert!(!differs(&[&left, &voided], &[&voided]));
+    assert!(!differs(&[&left], &[&order(&at(2), None, None)]));
+    let (placed, parcel) = (shipped(0, 0), removal(1, 2, None));
+    assert!(differs(&[&placed, &parcel], &[&placed, &removal(2, 0, None)]));
+    let refund = removal(2, 1, Some("returned"));
+    assert!(!differs(&[&placed, &parcel, &refund], &[&placed, &parcel, &refund]));
+}
+
 #[test]
 fn woocommerce_voids_by_processing_again() {
     let completed = json!({ "date_completed_gmt": "2026-11-20T15:01:00" });

@@ -16,7 +16,8 @@ use crate::sync::held::UnpaidOrder;
 use crate::{Amount, Data, Engine, Id};
 
 /// Lets a listed fact replace what an order has. Unlike the intake, it wins against a stored image of the same version.
-fn overlay(order: &mut Order, fact: &Fact, now: u64) {
+fn overlay(engine: &Engine, order: &mut Order, fact: &Fact) {
+    let now = engine.data.now;
     let bounded = |units: i64| units.clamp(0, QUANTITY_MAX);
     match fact {
         Fact::Image { version, whole: is_complete, lines, traits, .. }
@@ -24,25 +25,41 @@ fn overlay(order: &mut Order, fact: &Fact, now: u64) {
         {
             let (version, is_new) = ((*version).max(1), order.version() == 0);
             let is_before = order.is_before(version);
+            let precision = engine.precision(traits.as_deref());
             for image in lines {
                 let line = order.lines.entry(image.id.clone()).or_default();
-                (line.version, line.quantity) = (version, bounded(image.quantity));
-                line.fulfilled = line.fulfilled.max(bounded(image.fulfilled));
-                line.returned = line.returned.max(bounded(image.returned));
+                let [quantity, fulfilled, returned] =
+                    [image.quantity, image.fulfilled, image.returned].map(bounded);
+                let listed: LineImage =
+                    LineImage { quantity, fulfilled, returned, ..LineImage::default() };
+                line.merge_with_totals(version, &listed, precision, is_before);
+                line.quantity = quantity;
+                if precision.exact_fulfilled {
+                    line.fulfilled = fulfilled;
+                }
+                if precision.exact_returned {
+                    line.returned = returned;
+                }
             }
             let none = OrderTraits::default();
             order.merge_traits(version, traits.as_deref().unwrap_or(&none), lines, is_new, now);
             if is_before {
                 order.was_so_before(version, *is_complete, lines);
+                order.apply_totals_before(lines);
             }
             order.complete_version = if *is_complete { version } else { order.complete_version };
         }
         Fact::Removals { version, lines, .. } => {
             let is_before = order.is_before(*version);
-            for removal in lines {
+            for reported in lines {
+                let renamed = engine.with_distinct_id(order, reported);
+                let removal = renamed.as_ref().unwrap_or(reported);
                 let line = order.lines.entry(removal.line.clone()).or_default();
                 let units = bounded(removal.quantity);
-                line.removals.entry(removal.id.clone()).or_insert((removal.removal, units));
+                let known =
+                    line.removals.entry(removal.id.clone()).or_insert((removal.removal, units));
+                known.1 = known.1.min(units);
+                engine.record_cancellation_time(line, removal, *version);
                 line.early.extend(is_before.then(|| removal.id.clone()));
             }
         }
@@ -133,7 +150,7 @@ impl Engine {
         let stored = stored.unwrap_or_else(|| Order { since, ..Order::default() });
         let mut listed = stored.clone();
         for fact in facts {
-            overlay(&mut listed, fact, data.now);
+            overlay(self, &mut listed, fact);
         }
         let image = |id: &str| images.iter().find(|image| image.id == id);
         let sku_of = |image: &LineImage| {

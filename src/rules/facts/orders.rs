@@ -214,7 +214,7 @@ impl Engine {
     }
 
     /// The precision of an image, as far as the rules in use know it.
-    fn precision(&self, traits: Option<&OrderTraits>) -> ImagePrecision {
+    pub(crate) fn precision(&self, traits: Option<&OrderTraits>) -> ImagePrecision {
         if self.before_0_5() {
             return ImagePrecision::default();
         }
@@ -280,6 +280,7 @@ impl Engine {
                 // A removal can only shrink later. So the lowest quantity counts, in any order of arrival.
                 known_removal.1 = known_removal.1.min(removal.quantity);
                 self.begin_write_off(line, removal);
+                self.record_cancellation_time(line, removal, version);
                 if is_before {
                     line.early.insert(removal.id.clone());
                 } else if let Some(at) = self.location_at(work, cause.channel, &reported.id) {
@@ -300,7 +301,11 @@ impl Engine {
     }
 
     /// Renames a refund that has the id of a shipment, or the reverse. Shops number the two separately.
-    fn with_distinct_id(&self, order: &Order, removal: &RemovalLine) -> Option<RemovalLine> {
+    pub(crate) fn with_distinct_id(
+        &self,
+        order: &Order,
+        removal: &RemovalLine,
+    ) -> Option<RemovalLine> {
         if self.before_0_5() {
             return None;
         }
@@ -309,6 +314,19 @@ impl Engine {
         let kind = if is_shipment { "shipment" } else { "refund" };
         (is_shipment != (*known == Removal::Fulfilled))
             .then(|| RemovalLine { id: alloc::format!("{}~{kind}", removal.id), ..removal.clone() })
+    }
+
+    /// Records the time of a refund that a lower quantity may repeat.
+    pub(crate) fn record_cancellation_time(
+        &self,
+        line: &mut OrderLine,
+        removal: &RemovalLine,
+        version: u64,
+    ) {
+        if self.before_0_5() {
+            return;
+        }
+        line.date_cancellation(version, removal);
     }
 
     /// Marks a line whose units were refunded without a restock.

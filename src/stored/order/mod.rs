@@ -20,6 +20,7 @@
 //! | `goods` | units that were shipped as another product than their line has now |
 //! | `dating` | the time of shipments and returns |
 //! | `totals` | shipped and returned units, and voided shipments |
+//! | `overlap` | cancellations that an adapter reports twice |
 //! | `identity` | whether two reports with one number are the same order |
 
 pub mod dating;
@@ -27,6 +28,7 @@ pub mod drawn;
 pub mod ending;
 pub mod goods;
 pub mod identity;
+pub mod overlap;
 pub mod places;
 pub mod sale;
 pub mod totals;
@@ -51,6 +53,7 @@ use crate::limits::LATE_MS;
 use crate::order::dating::DatedUnits;
 use crate::order::ending::{UnfoundUnits, WriteOff};
 use crate::order::goods::OtherGoods;
+use crate::order::overlap::QuantityReports;
 use crate::order::places::LinePlaces;
 use crate::order::sale::LinePart;
 use crate::order::totals::LineTotals;
@@ -203,6 +206,9 @@ pub struct OrderLine {
     /// The sources of the same units in `before`.
     #[serde(with = "formats::since_5")]
     pub totals_before: Option<Box<LineTotals>>,
+    /// The times of its quantities and cancellations, which show their [overlap].
+    #[serde(with = "formats::since_5")]
+    pub reports: Option<Box<QuantityReports>>,
 }
 
 /// A line as it was before [`Order::since`], merged from the images of that time.
@@ -475,8 +481,10 @@ impl OrderLine {
                 self.removals.iter().filter(|(id, (removal, _))| *removal == desired && counts(id));
             of_kind.map(|(_, (_, quantity))| quantity).sum()
         };
-        let cancelled = sum(Removal::Cancelled).min(sold);
         let shipped = sum(Removal::Fulfilled).max(fulfilled);
+        let refunded = sum(Removal::Cancelled);
+        let twice = self.cancelled_twice(refunded + shipped - sold, &counts);
+        let cancelled = (refunded - twice).max(0).min(sold);
         let returned = sum(Removal::Returned).max(returned);
         // Units that were shipped and are no longer ordered have come back. Reported returns are these units first.
         let back = (shipped - sold).max(0);

@@ -100,6 +100,9 @@ impl OrderLine {
             totals.adopt(self.before.ordered.0, self.before.fulfilled, self.before.returned);
             totals.merge(version, image, precision);
         }
+        if precision.unique_version {
+            self.record_quantity(version, image.quantity);
+        }
         let (former_version, fulfilled, returned) = (self.version, self.fulfilled, self.returned);
         self.merge(version, image);
         if has_totals {
