@@ -1,10 +1,25 @@
 //! The terminal and the signals of the process that a command runs in.
 
 use std::borrow::Cow;
-use std::io::Write as _;
+use std::io::{IsTerminal as _, Write as _};
+use std::sync::OnceLock;
 use std::task::Poll;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
+
+/// The encoding of each line of standard output, if a program reads it.
+static LINE_ENCODER: OnceLock<fn(&str) -> String> = OnceLock::new();
+
+/// Makes [`print_line`] encode its lines, for the rest of the process.
+pub fn encode_lines(encoder: fn(&str) -> String) {
+    let _ = LINE_ENCODER.set(encoder);
+}
+
+/// Returns true if standard output shows plain text on a terminal.
+#[must_use]
+pub fn can_redraw() -> bool {
+    LINE_ENCODER.get().is_none() && std::io::stdout().is_terminal()
+}
 
 /// Returns true for a character that a terminal obeys, or that turns the rest of a line around.
 #[must_use]
@@ -26,7 +41,8 @@ pub fn harmless(text: &str) -> Cow<'_, str> {
 
 /// Prints a line, made [`harmless`]. If nobody reads it any more (`| head`), nothing is lost.
 pub fn print_line(line: &str) {
-    let _ = writeln!(std::io::stdout(), "{}", harmless(line));
+    let encoded = LINE_ENCODER.get().map(|encode| encode(line));
+    let _ = writeln!(std::io::stdout(), "{}", harmless(encoded.as_deref().unwrap_or(line)));
 }
 
 /// Prints an error, made [`harmless`].

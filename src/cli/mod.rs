@@ -38,7 +38,7 @@ use std::process::ExitCode;
 use std::sync::OnceLock;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use clap::{Args, FromArgMatches as _, Parser, Subcommand, ValueEnum};
+use clap::{ArgMatches, Args, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 
 use base::terminal::{print_error, print_line};
 use error::CommandError;
@@ -51,6 +51,9 @@ use model::{Named, OpenEnum};
 struct Cli {
     #[command(subcommand)]
     command: CliCommand,
+    /// Print results and errors as JSON.
+    #[arg(long, global = true)]
+    json: bool,
 }
 
 #[derive(Subcommand)]
@@ -286,12 +289,26 @@ fn one_of<T: Named + Send + Sync>() -> impl TypedValueParser<Value = OpenEnum<T>
     PossibleValuesParser::new(T::NAMES).map(|name| name.as_str().into())
 }
 
+/// Reads the arguments, and applies `--json` to a command that prints only messages.
+fn interpret(matches: &ArgMatches) -> Result<Cli, clap::Error> {
+    let cli = Cli::from_arg_matches(matches)?;
+    if cli.json && !has_output_format(matches) {
+        base::terminal::encode_lines(|text| serde_json::json!({ "message": text }).to_string());
+    }
+    Ok(cli)
+}
+
+/// Returns true if the chosen command has `--output`, and so formats its own results.
+fn has_output_format(matches: &ArgMatches) -> bool {
+    matches!(matches.try_get_one::<Output>("output"), Ok(Some(_)))
+        || matches.subcommand().is_some_and(|(_, inner)| has_output_format(inner))
+}
+
 /// Runs the command that the process was started with.
 #[must_use]
 pub fn main() -> ExitCode {
     let output = error::requested_output(std::env::args_os());
-    let cli = match command().try_get_matches().and_then(|matches| Cli::from_arg_matches(&matches))
-    {
+    let cli = match command().try_get_matches().and_then(|matches| interpret(&matches)) {
         Ok(cli) => cli,
         Err(error) if output == Output::Json && error.use_stderr() => {
             return CommandError::Usage(error.to_string()).report(output);
@@ -409,7 +426,7 @@ mod tests {
         }
         let has_flag =
             |name: &str| command.get_arguments().any(|flag| flag.get_long() == Some(name));
-        assert!(has_flag("json") || !has_flag("output"), "{path} lacks --json");
+        assert!(has_flag("json"), "{path} lacks --json");
         if command.has_subcommands() {
             return;
         }

@@ -1,6 +1,6 @@
 //! The output of a running demo: a few sentences, or a table with `--details`.
 
-use std::io::{IsTerminal, Write as _};
+use std::io::Write as _;
 
 use tokio::time::Instant;
 
@@ -26,7 +26,7 @@ pub(super) struct Story {
 
 impl Story {
     pub(super) fn new(has_details: bool) -> Self {
-        let is_terminal = std::io::stdout().is_terminal();
+        let is_terminal = base::terminal::can_redraw();
         Self {
             began: Instant::now(),
             screen: has_details.then(|| Screen::new(is_terminal)),

@@ -28,6 +28,13 @@ async fn commands_report_new_skus_and_json_errors() {
         fails(&format!("{group} show nothing --json"), 1, "not_found");
     }
     fails("stock show --json", 2, "usage");
+    command("--json stock show MUG").ends(0, "\"sku\": \"MUG\"");
+    let dir = tempfile::tempdir().unwrap();
+    let offline = format!("cert ca --json --dir {}", dir.path().display());
+    for line in command(&offline).ends(0, "ca.pem").said.lines() {
+        assert!(serde_json::from_str::<Value>(line).unwrap()["message"].is_string(), "{line}");
+    }
+    fails(&offline, 1, "failed");
     let text = command("stock get nothing --output json").ends(1, "").said;
     assert!(text.starts_with("stockraft: "), "{text}");
 }

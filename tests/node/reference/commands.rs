@@ -66,7 +66,7 @@ fn add_command(page: &mut Page, command: &Command, parents: &[&str]) {
             !argument.is_hide_set() && !is_common(argument) && argument.get_long() != Some("help")
         });
         page.table(&["Argument", "Description"], own.map(row));
-        if command.get_arguments().any(is_common) {
+        if command.get_arguments().any(|flag| is_common(flag) && flag.get_long() != Some("json")) {
             page.add("Accepts the [common flags](#common-flags).");
         }
     }
@@ -84,7 +84,7 @@ fn the_page_is_current() {
     page.add("`stockraft COMMAND --help` prints the same information for one command.");
     page.code("text", &root.render_help().to_string());
     page.add("## Common flags");
-    page.add("Commands that call a node accept these flags.");
+    page.add("Commands that call a node accept these flags. Every command accepts `--json`.");
     let arguments = root.find_subcommand("doctor").unwrap().get_arguments();
     page.table(&["Flag", "Description"], arguments.filter(|argument| is_common(argument)).map(row));
     for command in subcommands(&root) {

@@ -261,9 +261,14 @@ async fn check(args: &ConnectArgs, request: &ConnectRequest) -> Result<(), Comma
     })
     .await
     {
-        Err(ClientError::Refused { status: StatusCode::UNPROCESSABLE_ENTITY, detail, .. }) => {
+        Err(ClientError::Refused {
+            status: StatusCode::UNPROCESSABLE_ENTITY,
+            detail,
+            problem,
+            ..
+        }) => {
             detail.lines().for_each(|error| print_error(&format!("  fault    {}", line(error))));
-            return Err(CommandError::Operation("nothing was changed".into()));
+            return Err(CommandError::Request { reason: "nothing was changed".into(), problem });
         }
         response => response?,
     };
