@@ -20,6 +20,14 @@ pub struct CatalogueDetails {
     pub listings: u64,
     /// Those that need a person: they get no quantity, or their link is in doubt.
     pub unlinked: u64,
+    /// The number of SKUs that automatic linking has created, from release 0.5 on.
+    #[serde(default)]
+    #[schema(example = 12)]
+    pub created_skus: u64,
+    /// True while its listings are checked again, after a reading or a new setting.
+    #[serde(default)]
+    #[schema(example = false)]
+    pub is_relinking: bool,
     /// The decision on backorders for all its listings: `undecided`, `intended` or `unintended`.
     #[schema(value_type = Option<String>)]
     pub backorders: Option<OpenEnum<BackorderIntent>>,

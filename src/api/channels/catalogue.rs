@@ -39,6 +39,8 @@ pub(crate) fn details(state: &state::State, channel: &str) -> CatalogueDetails {
         requested: catalogue.requested_at > catalogue.read.unwrap_or(0),
         listings: counts.listings,
         unlinked: counts.unlinked,
+        created_skus: catalogue.created_skus,
+        is_relinking: catalogue.sweep.is_some(),
         backorders: Some(intent(catalogue.backorders_intended)),
     }
 }

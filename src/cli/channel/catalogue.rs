@@ -20,6 +20,8 @@ use model::page::ListPage;
 
 /// The pause between two looks at a reading.
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
+/// The most polls that wait for automatic linking.
+const RELINK_POLLS_MAX: u32 = 200;
 /// How many looks a reading may take to begin, or to say how far it is.
 const SILENT_POLLS_MAX: u32 = 200;
 
@@ -98,11 +100,16 @@ pub(crate) fn summary(channel: &str, catalogue: &CatalogueDetails) -> String {
 
 pub(crate) async fn catalogue(args: CatalogueArgs) -> Result<(), CommandError> {
     let CatalogueArgs { channel, read: is_read, linking, list, search, target } = args;
+    let may_link = is_read || linking.is_some();
+    let created_before = if may_link { created_skus(&target, &channel).await } else { 0 };
     if let Some(linking) = linking {
         fetch(&target, calls::put_catalogue(&channel, &CatalogueSettings { linking })).await?;
     }
     if is_read {
         read(&target, &channel).await?;
+    }
+    if may_link {
+        report_created_skus(&target, &channel, created_before).await;
     }
     if list {
         return show_all(&target, listings(&channel, false, search), rows).await;
@@ -110,6 +117,29 @@ pub(crate) async fn catalogue(args: CatalogueArgs) -> Result<(), CommandError> {
     let response = fetch(&target, calls::get_catalogue(&channel)).await?;
     show(&target, &response, |response| vec![vec![summary(&channel, response)]]);
     Ok(())
+}
+
+/// The number of SKUs that a channel's listings have created; 0 for a new channel.
+pub(super) async fn created_skus(target: &NodeAddress, channel: &str) -> u64 {
+    fetch(target, calls::get_catalogue(channel)).await.map_or(0, |details| details.created_skus)
+}
+
+/// Waits for automatic linking, and reports the SKUs that it has created beyond an earlier count.
+pub(super) async fn report_created_skus(target: &NodeAddress, channel: &str, before: u64) {
+    let mut created = 0;
+    for _ in 0..RELINK_POLLS_MAX {
+        // The command's change is made, so a failed report must not fail it.
+        let Ok(details) = fetch(target, calls::get_catalogue(channel)).await else { break };
+        created = details.created_skus.saturating_sub(before);
+        if !details.is_relinking || details.linking != Linking::Create {
+            break;
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    if created > 0 {
+        let skus = base::text::counted(created, "SKU");
+        print_error(&format!("created {skus}: see `stockraft channel listings {channel}`"));
+    }
 }
 
 async fn read(target: &NodeAddress, channel: &str) -> Result<(), CommandError> {

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use hyper::StatusCode;
 
-use super::{erp, live, test};
+use super::{catalogue, erp, live, test};
 use crate::cli::ask::{client, fetch, fetch_with_timeout, patiently};
 use crate::cli::import::change::{self, Consent, EXTRA_TIMEOUT};
 use crate::cli::output::{Rows, cell, headings, line, lines, progress, show};
@@ -176,11 +176,7 @@ pub(crate) async fn run(args: ConnectArgs) -> Result<(), CommandError> {
     }
     let response = args.connection().await?;
     questions::complete(&args, response.as_deref(), &mut request).await?;
-    check(&args, &request).await?;
-    if !args.place.is_empty() {
-        channel::put_places(&args.target, &args.channel, places).await?;
-    }
-    let details = follow(&args).await?;
+    let details = Box::pin(establish(&args, &request, places)).await?;
     if let Some(delay) = &details.delay {
         print_error(&format!("delay: {}", delay.text()));
     }
@@ -229,6 +225,22 @@ pub(crate) async fn run(args: ConnectArgs) -> Result<(), CommandError> {
         ));
     }
     Ok(())
+}
+
+/// Connects the channel, and waits until its listings are linked.
+async fn establish(
+    args: &ConnectArgs,
+    request: &ConnectRequest,
+    places: BTreeMap<String, Vec<String>>,
+) -> Result<ApiResponse<ConnectionDetails>, CommandError> {
+    let created_before = catalogue::created_skus(&args.target, &args.channel).await;
+    check(args, request).await?;
+    if !args.place.is_empty() {
+        channel::put_places(&args.target, &args.channel, places).await?;
+    }
+    let details = follow(args).await?;
+    catalogue::report_created_skus(&args.target, &args.channel, created_before).await;
+    Ok(details)
 }
 
 /// Offers a test on a terminal. Returns false if it has failed.

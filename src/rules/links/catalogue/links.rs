@@ -153,6 +153,7 @@ impl Engine {
         };
         entry.is_undone &= is_removed;
         let inherited = self.synced_listings(key);
+        let skus_before = self.data.stock.len();
         entry.link = if is_removed {
             if !is_named {
                 self.forget_links(key, &entry);
@@ -162,6 +163,7 @@ impl Engine {
             self.link(work, key, &entry, occasion)
                 .map_or_else(LinkState::Open, |()| LinkState::Linked)
         };
+        self.count_created_sku(&key.channel, skus_before);
         self.record_inherited(key, inherited);
         self.record_copied(key, &mut entry);
         entry.tie = match self.data.names.firm(&key.channel, &key.id) {
@@ -182,6 +184,16 @@ impl Engine {
         let below = below.filter(|(_, other)| other.get().parent() == Some(&key.id));
         let below: Vec<_> = below.map(|(key, _)| key.clone()).collect();
         self.catalogue.renamed.extend(below);
+    }
+
+    /// Counts the SKU that a link has just created, if it has.
+    fn count_created_sku(&mut self, channel: &str, skus_before: usize) {
+        if self.before_0_5() {
+            return;
+        }
+        if self.data.stock.len() > skus_before {
+            self.catalogue_mut(channel).created_skus += 1;
+        }
     }
 
     /// Links an entry to the first of: the SKU that a person set, its parent's SKU, its rechecked

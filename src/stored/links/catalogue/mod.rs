@@ -53,6 +53,9 @@ pub struct ChannelCatalogue {
     /// A person's answer to whether its listings are meant to sell at 0. It covers later listings too.
     #[serde(with = "formats::since_4")]
     pub backorders_intended: Option<bool>,
+    /// The number of SKUs that its listings have created.
+    #[serde(with = "formats::since_5")]
+    pub created_skus: u64,
 }
 
 /// How far the listings of a channel link themselves.
