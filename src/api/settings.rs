@@ -11,6 +11,7 @@ use state::people::PeopleRejection;
 use crate::http::extract::{Json, Path};
 use crate::http::route::{Route, routes};
 use crate::http::{access, view};
+use crate::queue::endpoints::EndpointGroup;
 use crate::{AGREEMENT, AdminApi, Problem, random_id};
 use base::clock::now_ms;
 use config::stored::{SECRET_KEYS, SettingName, SettingValues};
@@ -168,10 +169,14 @@ fn check_not_in_file(admin: &AdminApi, name: &str) -> Result<(), Problem> {
 
 /// Commits a setting, and waits until this node uses it.
 async fn commit(admin: &AdminApi, name: String, sealed: Option<Sealed>) -> Result<(), Problem> {
+    let former_group = EndpointGroup::owned_by(admin, &name);
     let requester = Requester { idempotency: None, token: None };
     let ((index, _), _) = admin.submit_as(requester, ApiRequest::Setting(name, sealed)).await?;
     let mut applied = admin.settings_applied.subscribe();
     // It is stored in any case, and an error would lose the secret of a new token.
     let _ = tokio::time::timeout(AGREEMENT, applied.wait_for(|at| *at >= index)).await;
+    if let Some(group) = former_group {
+        Box::pin(group.release(admin)).await;
+    }
     Ok(())
 }

@@ -79,7 +79,11 @@ pub(super) async fn run(SettingArgs { command, target }: SettingArgs) -> Result<
             });
         }
         SettingCommand::Test { name } => {
-            let tested = fetch(&target, calls::test_endpoint(&name)).await?;
+            // An endpoint's own timeout is at most this long.
+            let timeout = std::time::Duration::from_secs(300);
+            let tested =
+                super::ask::fetch_with_timeout(&target, calls::test_endpoint(&name), timeout)
+                    .await?;
             if let Some(reason) = &tested.failure {
                 return Err(CommandError::Operation(format!(
                     "the test of {name} failed: {reason}"

@@ -2,6 +2,7 @@
 
 pub(crate) mod bodies;
 pub(crate) mod dead_letters;
+pub(crate) mod endpoints;
 pub(crate) mod messages;
 pub(crate) mod schedules;
 pub(crate) mod topics;

@@ -142,6 +142,9 @@ impl Endpoint {
         };
         let mut breaker = Breaker::default();
         let mut changed = self.cluster.watch();
+        let key = format!("endpoint.{name}");
+        let setting = || self.cluster.read_state(|state| state.data().settings.get(&key).cloned());
+        let mut followed = setting();
         loop {
             tokio::time::sleep(breaker.pause(Instant::now())).await;
             let ready = self.is_mine() && self.cluster.read_state(|state| self.is_ready(state));
@@ -149,6 +152,13 @@ impl Endpoint {
                 if tokio::time::timeout(IDLE, changed.changed()).await.is_ok() {
                     tokio::time::sleep(DEBOUNCE).await;
                 }
+                continue;
+            }
+            let current = setting();
+            if current != followed {
+                // This task is probably about to be stopped, and a lease would recreate its deleted group.
+                followed = current;
+                tokio::time::sleep(APPLY_TIMEOUT).await;
                 continue;
             }
             let Some(leased) = self.lease(breaker.concurrency_max(self.config.concurrency)).await

@@ -232,3 +232,28 @@ async fn a_stored_endpoint_is_tested_and_follows_its_setting() {
     setting("remove endpoint.shipper").ends(0, "removed");
     setting("test endpoint.shipper").ends(1, "no such endpoint");
 }
+
+// The group would keep each later message, and report a backlog that nobody reads.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_removed_endpoint_takes_only_its_own_group() {
+    let hook = Hook::start(&[]).await;
+    let cluster = Cluster::start(1, |_| ()).await;
+    let (node, url) = (&cluster.nodes[0], format!("http://127.0.0.1:{}/hook", hook.port));
+    for (name, group) in [("shipper", ""), ("helper", "packers")] {
+        let edit = json!({ "values": { "url": url, "topic": "orders.created", "group": group } });
+        let path = format!("/v1/settings/endpoint.{name}");
+        until("the endpoint is stored", async || node.call("PUT", &path, Some(&edit)).await.ok())
+            .await;
+    }
+    sell(node).await;
+    until_true("both groups exist", async || hook.taken().len() >= 2).await;
+    for (words, expected) in [
+        ("set endpoint.shipper timeout=20s", [true, true]),
+        ("remove endpoint.helper", [true, true]),
+        ("remove endpoint.shipper", [false, true]),
+    ] {
+        run(&mut at(node, &format!("setting {words}"))).ends(0, "");
+        let topic = node.get("/v1/topics/orders.created").await.to_string();
+        assert_eq!(["shipper", "packers"].map(|group| topic.contains(group)), expected, "{topic}");
+    }
+}
