@@ -262,8 +262,8 @@ pub(crate) async fn rebalance(
 ) -> Result<Json<Rebalanced>, Problem> {
     let which: RebalanceQuery = body.json_or_default()?;
     if which.skus.as_ref().is_some_and(|skus| skus.len() > WALKED_SKUS_MAX) {
-        let reason = format!("skus: at most {WALKED_SKUS_MAX}; without them all are meant");
-        return Err(Problem::unprocessable("too_many", reason));
+        let reason = format!("at most {WALKED_SKUS_MAX}; without them all are meant");
+        return Err(Problem::unprocessable("too_many", reason).at("skus"));
     }
     let skus = which.skus.map(|skus| skus.iter().map(|sku| admin.sku(sku)).collect());
     let change = RequestedChange::Rebalance(skus);

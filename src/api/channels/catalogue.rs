@@ -60,7 +60,7 @@ pub(crate) fn mode(linking: &OpenEnum<Linking>) -> Result<LinkMode, Problem> {
         Some(Linking::Manual) => Ok(LinkMode::Manual),
         Some(Linking::Match) => Ok(LinkMode::Match),
         Some(Linking::Create) => Ok(LinkMode::Create),
-        None => Err(Problem::unprocessable("invalid", "linking: manual, match or create")),
+        None => Err(Problem::invalid_field("linking", "manual, match or create")),
     }
 }
 
@@ -296,16 +296,13 @@ pub(crate) async fn answer_backorders(
         Some(BackorderIntent::Unintended) => Some(false),
         Some(BackorderIntent::Undecided) => None,
         None => {
-            return Err(Problem::unprocessable(
-                "invalid",
-                "answer: intended, unintended or undecided",
-            ));
+            return Err(Problem::invalid_field("answer", "intended, unintended or undecided"));
         }
     };
     if ids.as_ref().is_some_and(Vec::is_empty) {
-        return Err(Problem::unprocessable(
-            "invalid",
-            "ids: name a listing, or leave it out to answer for all",
+        return Err(Problem::invalid_field(
+            "ids",
+            "name a listing, or leave it out to answer for all",
         ));
     }
     let ids = full_ids(&admin, &channel, &ids.unwrap_or_default())?;

@@ -49,7 +49,7 @@ pub(super) fn mode(treatment: &OpenEnum<EditTreatment>) -> Result<EditMode, Prob
         Some(EditTreatment::Accept) => Ok(EditMode::Accept),
         Some(EditTreatment::Ask) => Ok(EditMode::Ask),
         Some(EditTreatment::Overwrite) => Ok(EditMode::Overwrite),
-        None => Err(Problem::unprocessable("definition", "edits: accept, ask or overwrite")),
+        None => Err(Problem::unprocessable("definition", "accept, ask or overwrite").at("edits")),
     }
 }
 

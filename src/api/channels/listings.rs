@@ -27,7 +27,7 @@ pub(crate) async fn list(
     let ListingsQuery { channel, limit, cursor } = request;
     let after = cursor.map(|cursor| {
         let position = cursor.split_once('/').map(|(channel, id)| ItemId::new(channel, id));
-        position.ok_or_else(|| Problem::bad_request("cursor: send `next` of the page before"))
+        position.ok_or_else(|| Problem::bad_request("send `next` of the page before").at("cursor"))
     });
     let after: Option<ItemId> = after.transpose()?;
     let limit = model::page::page_size(limit);
@@ -73,8 +73,8 @@ pub(crate) async fn post(
 ) -> Result<Json<SavedListings>, Problem> {
     let mut request: Listings = body.json()?;
     if request.listings.len() > LISTING_ROWS_MAX {
-        let reason = format!("listings: {LISTING_ROWS_MAX} at the most in one request");
-        return Err(Problem::unprocessable("too_many", reason));
+        let reason = format!("{LISTING_ROWS_MAX} at the most in one request");
+        return Err(Problem::unprocessable("too_many", reason).at("listings"));
     }
     for (n, row) in request.listings.iter_mut().enumerate() {
         row.sku = admin.sku(&row.sku);

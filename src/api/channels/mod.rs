@@ -72,7 +72,8 @@ fn read_definition(body: &RequestBody) -> Result<Defined, Problem> {
          `stockraft channel set` changes single settings",
         missing.join(", ")
     );
-    Err(Problem::unprocessable("invalid_body", reason))
+    let first = missing.first().copied().unwrap_or_default();
+    Err(Problem::unprocessable("invalid_body", reason).with_field(first))
 }
 
 /// Checks the same rules as for a config file. `has_adapter` says whether this node's config names an API for the

@@ -113,9 +113,8 @@ pub(crate) async fn put(
         is_name(place) && location.as_ref().is_none_or(is_name)
     };
     if places.len() > PLACES_MAX || !places.iter().all(is_good) {
-        let reason =
-            format!("places: at most {PLACES_MAX}, each name with 1 to {NAME_LEN_MAX} bytes");
-        return Err(Problem::unprocessable("too_long", reason));
+        let reason = format!("at most {PLACES_MAX}, each name with 1 to {NAME_LEN_MAX} bytes");
+        return Err(Problem::unprocessable("too_long", reason).at("places"));
     }
     let channel_state = || {
         admin

@@ -154,8 +154,8 @@ pub(crate) async fn push(
     }
     let sku = request.sku;
     if sku.as_ref().is_some_and(|sku| sku.len() > NAME_LEN_MAX) {
-        let reason = format!("sku: at most {NAME_LEN_MAX} bytes");
-        return Err(Problem::unprocessable("too_long", reason));
+        let reason = format!("at most {NAME_LEN_MAX} bytes");
+        return Err(Problem::unprocessable("too_long", reason).at("sku"));
     }
     if let Some(sku) = &sku {
         let replica = admin.read();
@@ -191,8 +191,8 @@ async fn check_release(admin: &AdminApi, through: Millis) -> Result<(), Problem>
         ));
     }
     if through > admin.read().state().data().now {
-        let reason = "release_through: this is later than any reading. Send `since` of an entry in `off_sale`";
-        return Err(Problem::unprocessable("invalid_body", reason));
+        let reason = "this is later than any reading. Send `since` of an entry in `off_sale`";
+        return Err(Problem::unprocessable("invalid_body", reason).at("release_through"));
     }
     Ok(())
 }
@@ -230,18 +230,17 @@ pub(crate) async fn failures(
     Query(paging): Query<Paging>,
 ) -> Result<Json<ListPage<RefusedListing>>, Problem> {
     admin.check_channel(&name)?;
-    let after: Option<(Millis, Id)> =
-        match paging.cursor.as_deref() {
-            None => None,
-            Some(cursor) => {
-                let position = cursor
-                    .split_once('.')
-                    .and_then(|(time, sku)| Some((time.parse().ok()?, sku.into())));
-                Some(position.ok_or_else(|| {
-                    Problem::bad_request("cursor: send `next` of the page before")
-                })?)
-            }
-        };
+    let after: Option<(Millis, Id)> = match paging.cursor.as_deref() {
+        None => None,
+        Some(cursor) => {
+            let position = cursor
+                .split_once('.')
+                .and_then(|(time, sku)| Some((time.parse().ok()?, sku.into())));
+            Some(position.ok_or_else(|| {
+                Problem::bad_request("send `next` of the page before").at("cursor")
+            })?)
+        }
+    };
     let limit = paging.limit();
     let replica = admin.read();
     let state = replica.state();

@@ -158,7 +158,7 @@ pub(crate) async fn check(
     let response = if asker.allows(token_scope(*scope)) {
         match parameters::misspelt(parameters, &request) {
             Ok(()) => next.run(request).await,
-            Err(reason) => Problem::bad_request(reason).into_response(),
+            Err(problem) => problem.into_response(),
         }
     } else {
         let wider = if token_scope(*scope).is_part_of_write() { "write or " } else { "" };

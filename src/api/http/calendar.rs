@@ -12,7 +12,7 @@ const DAYS_MAX: u32 = 366;
 
 /// Checks the parameter `days`.
 pub(crate) fn days(days: u32) -> Result<u32, Problem> {
-    let reason = || Problem::unprocessable("invalid", format!("days: between 1 and {DAYS_MAX}"));
+    let reason = || Problem::invalid_field("days", format!("between 1 and {DAYS_MAX}"));
     Some(days).filter(|days| (1..=DAYS_MAX).contains(days)).ok_or_else(reason)
 }
 
@@ -24,8 +24,9 @@ impl Calendar {
     pub(crate) fn of(zone: Option<&str>) -> Result<Self, Problem> {
         let Some(zone) = zone.filter(|zone| *zone != "UTC") else { return Ok(Self(TimeZone::UTC)) };
         DateTimeParser::new().parse_time_zone(zone).map(Self).map_err(|_| {
-            let reason = "time_zone: a zone that this node knows, such as Europe/Berlin, or an offset, such as -05:00";
-            Problem::unprocessable("invalid", reason)
+            let reason =
+                "a zone that this node knows, such as Europe/Berlin, or an offset, such as -05:00";
+            Problem::unprocessable("invalid", reason).at("time_zone")
         })
     }
 

@@ -16,6 +16,7 @@ use serde_json::Value;
 use utoipa::PartialSchema;
 use utoipa::openapi::{RefOr, Schema};
 
+use super::problem::named_field;
 use crate::{BODY_BYTES_MAX, Problem};
 
 /// How long a request's body may take to arrive.
@@ -107,7 +108,8 @@ impl RequestBody {
             return Err(Problem::unprocessable(
                 "invalid_body",
                 format!("unknown field `{member}`, expected one of {fields}"),
-            ));
+            )
+            .with_field(member));
         }
         Self(Value::Object(sent).to_string().into()).parse()
     }
@@ -121,7 +123,7 @@ impl RequestBody {
             Some(member) => {
                 let fields = members.join(", ");
                 let reason = format!("unknown field `{member}`, expected one of {fields}");
-                Err(Problem::unprocessable("invalid_body", reason))
+                Err(Problem::unprocessable("invalid_body", reason).with_field(member))
             }
         }
     }
@@ -132,9 +134,16 @@ fn invalid_body(error: &serde_json::Error, path: Option<&serde_path_to_error::Pa
     let position = format!(" at line {} column {}", error.line(), error.column());
     let text = error.to_string();
     let reason = text.trim_end_matches(&position);
-    let path = path.filter(|path| path.iter().next().is_some());
-    let detail = path.map_or_else(|| reason.to_owned(), |path| format!("{path}: {reason}"));
-    Problem::unprocessable("invalid_body", detail).with_error(None, reason)
+    let problem = Problem::unprocessable("invalid_body", reason).with_error(None, reason);
+    let Some(path) = path.filter(|path| path.iter().next().is_some()) else { return problem };
+    let located = problem.at(&path.to_string());
+    // The path of a missing field ends at its parent, and only the message has its name.
+    match named_field(reason) {
+        Some(name) if reason.starts_with("missing field") => {
+            located.with_field(&format!("{path}.{name}"))
+        }
+        _ => located,
+    }
 }
 
 /// Replaces each float without a fraction by an integer, and returns their number.

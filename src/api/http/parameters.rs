@@ -7,6 +7,8 @@ use axum::http::Method;
 use utoipa::openapi::path::{ParameterIn, PathItem};
 use utoipa::openapi::{OpenApi, RefOr};
 
+use crate::Problem;
+
 /// The query parameters of each operation, by method and path.
 pub(crate) type QueryParameters = BTreeMap<(&'static str, String), Vec<String>>;
 
@@ -30,7 +32,7 @@ pub(crate) fn of(api: &OpenApi) -> QueryParameters {
 }
 
 /// Returns an error if the operation of a request lacks one of its parameters.
-pub(crate) fn misspelt(parameters: &QueryParameters, request: &Request) -> Result<(), String> {
+pub(crate) fn misspelt(parameters: &QueryParameters, request: &Request) -> Result<(), Problem> {
     if request.uri().query().is_none() {
         return Ok(());
     }
@@ -47,7 +49,7 @@ pub(crate) fn misspelt(parameters: &QueryParameters, request: &Request) -> Resul
         .filter(|((route_method, at), _)| *route_method == method && leads_to(at, path));
     let Some((_, parameters)) = parameters.next() else { return Ok(()) };
     let pairs = Query::<Vec<(String, String)>>::try_from_uri(request.uri());
-    let pairs = pairs.map_err(|reason| reason.body_text())?.0;
+    let pairs = pairs.map_err(|reason| Problem::bad_request(reason.body_text()))?.0;
     let Some((name, _)) = pairs.iter().find(|(name, _)| !parameters.contains(name)) else {
         return Ok(());
     };
@@ -56,7 +58,7 @@ pub(crate) fn misspelt(parameters: &QueryParameters, request: &Request) -> Resul
     } else {
         format!("this takes {}", parameters.join(", "))
     };
-    Err(format!("unknown parameter {name:?}: {taken}"))
+    Err(Problem::bad_request(format!("unknown parameter {name:?}: {taken}")).with_field(name))
 }
 
 /// Returns true if a path matches an operation's: `{…}` stands for any one part of it.
@@ -101,7 +103,7 @@ mod tests {
             let request = Request::builder().method(method).uri(uri).body(Body::empty()).unwrap();
             let pairs = misspelt(&known, &request).err();
             let as_wanted = match (&pairs, reason) {
-                (Some(pairs), Some(reason)) => pairs.contains(reason),
+                (Some(pairs), Some(reason)) => pairs.detail().contains(reason),
                 (pairs, reason) => pairs.is_none() && reason.is_none(),
             };
             assert!(as_wanted, "{method} {uri}: {pairs:?}");

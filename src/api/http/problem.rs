@@ -45,6 +45,9 @@ pub(crate) struct Problem {
     /// Set for errors in a file or a body.
     #[serde(skip_serializing_if = "Option::is_none")]
     parameters: Option<Box<ProblemParameters>>,
+    /// The field or parameter that is wrong.
+    #[serde(skip)]
+    field: Option<Box<str>>,
     /// True if nothing was begun, because no leader could be reached.
     #[serde(skip)]
     not_begun: bool,
@@ -61,15 +64,19 @@ struct ProblemResponse<'a> {
     request_id: Option<String>,
 }
 
-/// The field or parameter that an error names. Checks write `path: reason`, and serde quotes a missing or unknown name.
+/// The field in an error that exists only as text, such as a stored reply. Checks write `path: reason`, and serde quotes a missing
+/// or unknown name. Handlers use [`Problem::at`] instead.
 pub(crate) fn named_field(error: &str) -> Option<String> {
     let error = error.trim_start_matches("Failed to deserialize query string: ");
-    let is_path = |path: &str| path.chars().all(|c| c.is_alphanumeric() || "_-.[]".contains(c));
+    let is_path = |path: &str| {
+        path.starts_with(char::is_lowercase)
+            && path.chars().all(|c| c.is_alphanumeric() || "_-.[]".contains(c))
+    };
     let quoted = |text: &str, start: &str| {
         text.strip_prefix(start)?.split(['`', '"']).nth(1).map(String::from)
     };
     let Some((path, reason)) = error.split_once(": ").filter(|(path, _)| is_path(path)) else {
-        let starts = ["missing field", "unknown field", "unknown parameter"];
+        let starts = ["missing field", "unknown field"];
         return starts.into_iter().find_map(|start| quoted(error, start));
     };
     let missing = quoted(reason, "missing field");
@@ -85,8 +92,28 @@ impl Problem {
             detail,
             detail_codes: Vec::new(),
             parameters: None,
+            field: None,
             not_begun: false,
         }
+    }
+
+    /// Sets the field that is wrong.
+    pub(crate) fn with_field(self, field: &str) -> Self {
+        Self { field: Some(field.into()), ..self }
+    }
+
+    /// Sets the field that is wrong, and begins `detail` with it. A field that is set already becomes its member.
+    pub(crate) fn at(self, field: &str) -> Self {
+        let (path, detail) = match &self.field {
+            Some(member) => (format!("{field}.{member}"), format!("{field}.{}", self.detail)),
+            None => (field.to_owned(), format!("{field}: {}", self.detail)),
+        };
+        Self { field: Some(path.into()), detail, ..self }
+    }
+
+    /// An error for a value that is not allowed.
+    pub(crate) fn invalid_field(field: &str, reason: impl Into<String>) -> Self {
+        Self::unprocessable("invalid", reason).at(field)
     }
 
     /// Adds one of the errors that `detail` names.
@@ -228,7 +255,11 @@ impl IntoResponse for Problem {
     fn into_response(mut self) -> Response {
         self.detail_codes = decode(&self.detail);
         let status = StatusCode::from_u16(self.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let field = if FIELD_CODES.contains(&self.kind) { named_field(&self.detail) } else { None };
+        let field = match self.field.take() {
+            Some(field) => Some(field.into_string()),
+            None if FIELD_CODES.contains(&self.kind) => named_field(&self.detail),
+            None => None,
+        };
         let sent = ProblemResponse { problem: &self, field, request_id: request_id::current() };
         let body = serde_json::to_string(&sent).unwrap_or_default();
         let mut response = (status, body).into_response();

@@ -42,7 +42,7 @@ pub(crate) fn sku_position(cursor: &str) -> Result<SkuPosition, Problem> {
 
 /// The error for an invalid cursor.
 pub(crate) fn no_cursor() -> Problem {
-    Problem::bad_request("cursor: send `next` of the page before")
+    Problem::bad_request("send `next` of the page before").at("cursor")
 }
 
 /// The first `limit` places after one, in order, and whether more follow.

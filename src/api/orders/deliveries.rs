@@ -209,7 +209,7 @@ async fn requested_letters(
     admin: &AdminApi,
     request: &Redrive,
 ) -> Result<Vec<(u64, u32)>, Problem> {
-    let wrong = || Problem::unprocessable("invalid", "ids: ids of dead letters");
+    let wrong = || Problem::invalid_field("ids", "ids of dead letters");
     let ids =
         request.ids.as_ref().map(|ids| ids.iter().map(|id| view::parse_position(id)).collect());
     let ids: Option<BTreeSet<(u64, u32)>> = ids.transpose().map_err(|_: Problem| wrong())?;

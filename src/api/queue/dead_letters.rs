@@ -65,7 +65,8 @@ pub(crate) async fn messages(
 fn after(paging: &Paging) -> Result<u64, Problem> {
     let Some(cursor) = &paging.cursor else { return Ok(0) };
     let id = parse_message_id(cursor);
-    let id = id.ok_or_else(|| Problem::bad_request("cursor: send `next` of the page before"))?;
+    let id =
+        id.ok_or_else(|| Problem::bad_request("send `next` of the page before").at("cursor"))?;
     Ok(id.0.saturating_add(1))
 }
 
@@ -124,7 +125,7 @@ pub(crate) async fn dead(
         }));
     }
     if order.newest_first {
-        return Err(Problem::bad_request("newest_first: only the topic `deliveries` takes it"));
+        return Err(Problem::bad_request("only the topic `deliveries` takes it").at("newest_first"));
     }
     let after = after(&paging)?;
     let page = admin.read_state(move |frozen, history| {
@@ -228,7 +229,7 @@ pub(crate) async fn redrive(
     }
     let group = request.which.group.clone().unwrap_or_else(|| GROUP.into());
     if let Some(ids) = &request.ids {
-        let wrong = || Problem::unprocessable("invalid", "ids: ids of what was given up");
+        let wrong = || Problem::invalid_field("ids", "ids of what was given up");
         let ids: Option<Vec<_>> = ids.iter().map(|id| parse_message_id(id)).collect();
         let messages = ids.filter(|ids| ids.len() <= REQUEST_MESSAGES_MAX).ok_or_else(wrong)?;
         let what = QueueRequestKind::Redrive { group, messages };

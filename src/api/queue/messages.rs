@@ -97,9 +97,7 @@ pub(crate) async fn publish(
     let PublishRequest { messages } = body.json_with_raw()?;
     let now = now_ms();
     let checked = messages.into_iter().enumerate().map(|(n, message)| {
-        let checked = message.check(&topic, now);
-        checked
-            .map_err(|reason| Problem::unprocessable("invalid", format!("messages[{n}].{reason}")))
+        message.check(&topic, now).map_err(|problem| problem.at(&format!("messages[{n}]")))
     });
     let what = QueueRequestKind::Publish(checked.collect::<Result<_, _>>()?);
     let (index, response) =
@@ -120,24 +118,29 @@ pub(crate) async fn publish(
 }
 
 impl NewMessage {
-    pub(crate) fn check(self, topic: &str, now: u64) -> Result<Publish, String> {
+    pub(crate) fn check(self, topic: &str, now: u64) -> Result<Publish, Problem> {
         let lane = match &self.priority {
             None | Some(OpenEnum::Known(MessagePriority::Normal)) => Lane::Normal,
             Some(OpenEnum::Known(MessagePriority::Urgent)) => Lane::Urgent,
             Some(OpenEnum::Unknown(other)) => {
-                return Err(format!("priority: {other:?} is neither urgent nor normal"));
+                return Err(Problem::invalid_field(
+                    "priority",
+                    format!("{other:?} is neither urgent nor normal"),
+                ));
             }
         };
         let delay_ms = match (self.delay_s, self.at) {
             (None, None) => 0,
             (Some(seconds), None) => millis("delay_s", seconds)?,
-            (None, Some(at)) => {
-                parse_rfc3339(&at).map_err(|reason| format!("at: {reason}"))?.saturating_sub(now)
+            (None, Some(at)) => parse_rfc3339(&at)
+                .map_err(|reason| Problem::invalid_field("at", reason))?
+                .saturating_sub(now),
+            (Some(_), Some(_)) => {
+                return Err(Problem::invalid_field("delay_s", "send either a delay or a time"));
             }
-            (Some(_), Some(_)) => return Err("delay_s: send either a delay or a time".into()),
         };
         if self.dedup_id.as_deref() == Some("") {
-            return Err("dedup_id: at least one character".into());
+            return Err(Problem::invalid_field("dedup_id", "at least one character"));
         }
         let dedup = self.dedup_id.map(|id| key(format!("dedup\0{topic}\0{id}").as_bytes()));
         let mut body = String::from(Box::<str>::from(self.body)).into_bytes();
@@ -146,21 +149,25 @@ impl NewMessage {
             let tree = serde_json::from_slice::<Value>(&body);
             body = tree
                 .and_then(|value| serde_json::to_vec(&value))
-                .map_err(|e| format!("body: {e}"))?;
+                .map_err(|e| Problem::invalid_field("body", e.to_string()))?;
         }
         // The limit is checked here, so that one message cannot fail a whole batch of requests.
         if body.len() > MESSAGE_BYTES_MAX {
-            return Err(format!("body: {MESSAGE_BYTES_MAX} bytes at the most"));
+            return Err(Problem::invalid_field(
+                "body",
+                format!("{MESSAGE_BYTES_MAX} bytes at the most"),
+            ));
         }
         Ok(Publish { lane, key: self.key, delay_ms, dedup, body })
     }
 }
 
 /// Converts seconds of the API to milliseconds.
-pub(crate) fn millis(name: &str, seconds: f64) -> Result<u64, String> {
+pub(crate) fn millis(name: &str, seconds: f64) -> Result<u64, Problem> {
     let time = Duration::try_from_secs_f64(seconds);
-    let time = time.map_err(|_| format!("{name}: a number of seconds, not below zero"))?;
-    u64::try_from(time.as_millis()).map_err(|_| format!("{name}: too long"))
+    let time =
+        time.map_err(|_| Problem::invalid_field(name, "a number of seconds, not below zero"))?;
+    u64::try_from(time.as_millis()).map_err(|_| Problem::invalid_field(name, "too long"))
 }
 
 /// A worker's request for messages.
@@ -221,16 +228,15 @@ pub(crate) async fn lease(
 ) -> Result<Json<LeasedMessages>, Problem> {
     let request: LeaseRequest = body.json()?;
     let idempotency = propose::idempotency(&headers, &body.0)?;
-    let invalid = |reason: String| Problem::unprocessable("invalid", reason);
     let group = request.group.unwrap_or_else(|| GROUP.into());
     let max = request.max.unwrap_or(1);
     if !(1..=LEASE_MESSAGES_MAX).contains(&max) {
-        return Err(invalid(format!("max: 1 to {LEASE_MESSAGES_MAX}")));
+        return Err(Problem::invalid_field("max", format!("1 to {LEASE_MESSAGES_MAX}")));
     }
-    let lease_ms = millis("lease_s", request.lease_s.unwrap_or(30.0)).map_err(invalid)?;
-    let wait_ms = millis("wait_s", request.wait_s.unwrap_or(0.0)).map_err(invalid)?;
+    let lease_ms = millis("lease_s", request.lease_s.unwrap_or(30.0))?;
+    let wait_ms = millis("wait_s", request.wait_s.unwrap_or(0.0))?;
     if wait_ms > WAIT_S_MAX * 1_000 {
-        return Err(invalid(format!("wait_s: 0 to {WAIT_S_MAX}")));
+        return Err(Problem::invalid_field("wait_s", format!("0 to {WAIT_S_MAX}")));
     }
     tracing::debug!(topic, group, consumer = request.consumer, "a worker asks");
     let until = Instant::now() + Duration::from_millis(wait_ms);
@@ -343,8 +349,7 @@ pub(crate) async fn nack(
     body: RequestBody,
 ) -> Result<Json<Results>, Problem> {
     let NackRequest { leases, delay_s, reason } = body.json()?;
-    let delay_ms = delay_s.map(|seconds| millis("delay_s", seconds)).transpose();
-    let delay_ms = delay_ms.map_err(|cause| Problem::unprocessable("invalid", cause))?;
+    let delay_ms = delay_s.map(|seconds| millis("delay_s", seconds)).transpose()?;
     let idempotency = propose::idempotency(&headers, &body.0)?;
     let what = |leases| QueueRequestKind::Nack { leases, delay_ms, reason };
     admin.with_leases(&topic, idempotency, leases, what).await
@@ -364,8 +369,7 @@ pub(crate) async fn extend(
     body: RequestBody,
 ) -> Result<Json<Results>, Problem> {
     let Longer { leases, lease_s } = body.json()?;
-    let lease_ms = millis("lease_s", lease_s);
-    let lease_ms = lease_ms.map_err(|reason| Problem::unprocessable("invalid", reason))?;
+    let lease_ms = millis("lease_s", lease_s)?;
     let idempotency = propose::idempotency(&headers, &body.0)?;
     let what = |leases| QueueRequestKind::Extend { leases, lease_ms };
     admin.with_leases(&topic, idempotency, leases, what).await
@@ -445,7 +449,7 @@ impl AdminApi {
     ) -> Result<Json<Results>, Problem> {
         let max = usize::try_from(LEASE_MESSAGES_MAX).unwrap_or(usize::MAX);
         if leases.is_empty() || leases.len() > max {
-            return Err(Problem::unprocessable("invalid", format!("leases: 1 to {max}")));
+            return Err(Problem::invalid_field("leases", format!("1 to {max}")));
         }
         let number = match self.read().state().data().queue.topic(topic) {
             Some(topic) => topic.number,

@@ -44,12 +44,14 @@ pub(crate) async fn put(
     // Serde cannot keep the body of a flattened part as text.
     let message: NewMessage = serde_json::from_value(message.into())
         .map_err(|error| Problem::unprocessable("invalid_body", error.to_string()))?;
-    let invalid = |reason: String| Problem::unprocessable("invalid", reason);
     let now = now_ms();
-    let next = cron::next(&cron, now).map_err(|reason| invalid(format!("cron: {reason}")))?;
-    let message = message.check(&topic, now).map_err(invalid)?;
+    let next = cron::next(&cron, now).map_err(|reason| Problem::invalid_field("cron", reason))?;
+    let message = message.check(&topic, now)?;
     if message.dedup.is_some() {
-        return Err(invalid("dedup_id: a schedule would publish only its first message".into()));
+        return Err(Problem::invalid_field(
+            "dedup_id",
+            "a schedule would publish only its first message",
+        ));
     }
     admin.count(&topic, QueueRequestKind::Schedule { name, cron, next, message }).await?;
     topics::get(State(admin), Path(topic)).await

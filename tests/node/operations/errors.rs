@@ -24,7 +24,15 @@ async fn an_error_names_its_field_and_its_request(node: &Node) {
         ("/v1/movements", json!({}), "movements"),
         ("/v1/movements?unless_large=3", json!({}), "unless_large"),
         ("/v1/movements?colour=3", json!({}), "colour"),
-        // This request bypasses the router.
+        // The text of these errors does not show where the name ends.
+        ("/v1/movements", one(json!({ "unit cost": 1 })), "movements[0].unit cost"),
+        ("/v1/movements?a%22b=3", json!({}), "a\"b"),
+        // These requests bypass the router.
+        (
+            "/v1/topics/jobs/messages",
+            json!({ "messages": [{ "body": 1, "delay_s": -1 }] }),
+            "messages[0].delay_s",
+        ),
         ("/v1/topics/jobs/lease", json!({ "max": 0 }), "max"),
     ] {
         let response = node.send("POST", path, Some(&body)).await.unwrap();
@@ -33,6 +41,8 @@ async fn an_error_names_its_field_and_its_request(node: &Node) {
         assert_eq!(problem["request_id"], response.header("request-id"), "{problem}");
         assert!(ids.insert(problem["request_id"].to_string()), "{problem}");
     }
+    let response = node.send("PUT", "/v1/channels/new", Some(&json!({}))).await.unwrap();
+    assert_eq!(response.json()["field"], "kind");
 }
 
 // The status is 200, so only the code tells a program what went wrong.

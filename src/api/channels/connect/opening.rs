@@ -272,10 +272,9 @@ pub(crate) async fn post(
                 .await?
         }
         None => {
-            return Err(Problem::unprocessable(
-                "source",
-                "source: \"shop\", \"ledger\" or \"new\"",
-            ));
+            return Err(
+                Problem::unprocessable("source", "\"shop\", \"ledger\" or \"new\"").at("source")
+            );
         }
     };
     if !dry_run {

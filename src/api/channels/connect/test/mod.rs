@@ -80,8 +80,8 @@ pub(super) async fn begin(
     let ChannelTestRequest { sku, lower, record, webhook_wait_s } = request;
     let wait_s = webhook_wait_s.unwrap_or(WEBHOOK_WAIT_S);
     if wait_s > WEBHOOK_WAIT_S_MAX {
-        let reason = format!("webhook_wait_s: at most {WEBHOOK_WAIT_S_MAX}");
-        return Err(Problem::unprocessable("webhook_wait_s", reason));
+        let reason = format!("at most {WEBHOOK_WAIT_S_MAX}");
+        return Err(Problem::unprocessable("webhook_wait_s", reason).at("webhook_wait_s"));
     }
     let in_file = admin.config.channel(&name).filter(|channel| !channel.is_connected).cloned();
     let config =
