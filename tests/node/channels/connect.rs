@@ -261,3 +261,19 @@ async fn a_live_odoo_reports_unreadable_tills_and_no_shadow_mode() {
     let live = status().await;
     assert!(!live.contains("deliveries_in_shadow"), "{live}");
 }
+
+// A mistyped SKU in a shop would become a product of the ledger unnoticed.
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_report_the_skus_that_linking_creates() {
+    let cluster = Cluster::start(1, |_| {}).await;
+    let node = &cluster.nodes[0];
+    let command = |words: &str| {
+        crate::support::command::run(&mut crate::support::command::at(node, words)).ends(0, "").said
+    };
+    let store = start(ShopKind::Generic, "TEAPOT", 10).await;
+    connect(node, "webshop", &store, "--linking match").await.unwrap();
+    let first = command("channel catalogue webshop --linking create");
+    assert!(first.contains("created 1 SKU:"), "{first}");
+    let again = command("channel connect webshop");
+    assert!(!again.contains("created 1 SKU"), "{again}");
+}
