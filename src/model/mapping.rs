@@ -47,6 +47,12 @@ pub struct SkuDefinition {
     /// True if lists hide it, and its listings show 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archived: Option<bool>,
+    /// True if its remaining units are sold, and it is never suggested for reordering.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub discontinued: Option<bool>,
+    /// Its own unit cost, such as 12.50, which overrides a shop's. An empty text removes it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cost: Option<String>,
 }
 
 /// The new name of a SKU.

@@ -28,7 +28,7 @@ pub struct ValueQuery {
     pub time_zone: Option<String>,
 }
 
-/// The units on hand at today's costs, without a supplier's stock and goods that are not for sale.
+/// The units on hand at the costs of that time, without a supplier's stock and goods that are not for sale.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct StockValue {
     /// A decimal number, in the currency of the costs.

@@ -19,6 +19,12 @@ pub struct StockDetails {
     /// True if lists hide it, and its listings show 0.
     #[serde(default)]
     pub archived: bool,
+    /// True if it is never suggested for reordering.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub discontinued: Option<bool>,
+    /// The cost at which a unit is valued, such as 12.50: its own, or else a shop's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cost: Option<String>,
     /// True if it has no stock, as a service or a download.
     #[serde(default)]
     pub no_stock: bool,

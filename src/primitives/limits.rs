@@ -51,6 +51,8 @@ pub const KIT_DEPTH_MAX: usize = 5;
 pub const KIT_UNITS_MAX: i64 = 10_000;
 /// Age of its last reading at which a read-only location is no longer offered.
 pub const MIRROR_OUTDATED_MS: Millis = HOUR_MS;
+/// Earlier unit costs that a SKU keeps. Beyond that, the one that applied for the shortest time is dropped.
+pub const PAST_COSTS_MAX: usize = 500;
 /// Counts that a level keeps. A late movement is placed exactly while one of them stands.
 pub const LEVEL_COUNTS_MAX: usize = 5;
 /// Counts that a level keeps of each of two merged SKUs.

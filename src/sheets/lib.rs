@@ -34,7 +34,7 @@ mod wide;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use hint::Hint;
-pub use number::{decimal, typed};
+pub use number::{decimal, money, money_text, typed};
 pub use text::is_workbook;
 
 /// Most rows of a file: half of the ids that the cluster remembers, because others book movements meanwhile. The first

@@ -26,7 +26,7 @@ pub fn typed(field: &str, text: &str) -> Result<i64, String> {
 }
 
 /// Reads an amount of money in ten-thousandths, with either decimal mark. Further decimals are dropped.
-pub(crate) fn money(field: &str, cell: &str) -> Result<i64, String> {
+pub fn money(field: &str, cell: &str) -> Result<i64, String> {
     let digits = Digits::of(cell.trim_matches(['$', '€', '£', '¥', ' ']));
     let (text, mark) = (digits.text.as_str(), digits.mark());
     if mark.is_none() && text.contains(['.', ',']) {
@@ -48,6 +48,13 @@ pub(crate) fn money(field: &str, cell: &str) -> Result<i64, String> {
         .then(amount)
         .flatten()
         .ok_or_else(|| format!("{field}: {} is no amount such as 12.50", quoted(cell)))
+}
+
+/// Ten-thousandths with two or four decimals. Three could be read as a thousand's digits.
+#[must_use]
+pub fn money_text(amount: i64) -> String {
+    let text = format!("{}.{:04}", amount / 10_000, amount % 10_000);
+    text.strip_suffix("00").unwrap_or(&text).into()
 }
 
 /// A number with an exponent, if it has all its digits: `9.7E+01`.

@@ -211,10 +211,10 @@ task("Ann", "add a supplier's feed", async () => {
 task("Ann", "see the sales and the stock's value", async () => {
   await node.api("POST", "/v1/imports/skus", "SKU;Cost\nMUG;1.012,50\n");
   await follow("Overview");
-  await sees(page, /shopify 4 .*At today's costs 7,087.50/);
+  await sees(page, /shopify 4 .*Value at cost 7,087.50/);
   await inspect(page, "overview");
   await fill({ "At the end of": "2020-01-01" });
-  await sees(page, "At today's costs 0.00");
+  await sees(page, "Value at cost 0.00");
 });
 
 task("Ben", "count on a phone, over a restart of the node", async () => {

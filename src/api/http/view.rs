@@ -160,6 +160,8 @@ pub(crate) fn stock(data: &Data, index: u64, sku: &str) -> Option<StockDetails> 
         barcode,
         picture,
         archived: stock.status.is_archived,
+        discontinued: stock.status.is_discontinued.then_some(true),
+        cost: stock.margins.get().unit_cost().map(sheets::money_text),
         no_stock: stock.status.is_stockless,
         former_names: previous.iter().map(|previous| previous.name.to_string()).collect(),
         is_kit: data.kits.components(sku).is_some(),

@@ -41,7 +41,7 @@ impl SkuRows {
         let Some(lined) = self.of(sku, row.line) else { return Ok(()) };
         let DescriptionRow { description, low_at, cost, .. } = row;
         let new =
-            SkuRow { sku: lined.row.sku.clone(), description, components: None, low_at, cost };
+            SkuRow { sku: lined.row.sku.clone(), description, low_at, cost, ..SkuRow::default() };
         if lined.line == row.line {
             lined.row = new;
         } else if reading.shop.is_some() || lined.row == new {

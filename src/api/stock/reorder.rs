@@ -21,7 +21,7 @@ const NEW_MS: u64 = 7 * DAY_MS;
 /// The SKUs that run out next, by their sales and their available and incoming units, and how many units to order.
 ///
 /// A SKU that does not sell is listed only if it lacks units for its orders, or is at its `low_at` or below. Kits,
-/// archived SKUs and those without stock or before their first count are left out. The sales of a kit count for its components.
+/// archived and discontinued SKUs and those without stock or before their first count are left out. The sales of a kit count for its components.
 #[utoipa::path(get, path = "/v1/reorder", operation_id = "list_reorder",
     tag = "stock", params(ReorderQuery),
     responses((status = 200, body = ListPage<ReorderLine>),
@@ -110,6 +110,7 @@ impl Forecast {
         };
         let is_listed = (sales > 0 || to_order > 0)
             && !stock.status.is_archived
+            && !stock.status.is_discontinued
             && !stock.status.is_stockless
             && data.kits.components(sku).is_none()
             && !(stock.is_blank() && self.admin.read().state().awaits_count(sku));

@@ -25,7 +25,7 @@ pub(crate) fn holds(condition: StockCondition, data: &Data, sku: &str) -> bool {
         StockCondition::Low => {
             let is_low = stock.margins.get().low_at.is_some_and(|low_at| available() <= low_at)
                 || data.days_left(sku, stock, None).is_some_and(|days| days < LOW_DAYS);
-            is_low && available() > 0
+            is_low && !stock.status.is_discontinued && available() > 0
         }
         StockCondition::Oversold => of_kit().map_or_else(
             || !data.shortfalls(sku, stock).is_empty(),

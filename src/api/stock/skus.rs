@@ -34,6 +34,14 @@ const fn quota_limit(size: Size) -> QuotaLimit {
     }
 }
 
+/// Converts a cost for the state, where a negative one removes it.
+fn read_cost(text: &str) -> Result<i64, Problem> {
+    if text.trim().is_empty() {
+        return Ok(-1);
+    }
+    sheets::money("cost", text).map_err(|reason| Problem::unprocessable("invalid", reason))
+}
+
 /// Converts a listing for the state. Some kinds' ids may be given as bare numbers.
 pub(crate) fn spec(listing: &SkuListing, kind: &str) -> ListingSpec {
     let settings = listing.settings.iter().map(|(key, value)| {
@@ -121,6 +129,8 @@ fn current_definition(admin: &AdminApi, sku: &str) -> Option<SkuDefinition> {
         picture,
         no_stock: stock.status.is_stockless.then_some(true),
         archived: stock.status.is_archived.then_some(true),
+        discontinued: stock.status.is_discontinued.then_some(true),
+        cost: stock.margins.get().cost.map(sheets::money_text),
         backorder: Some(stock.margins.get().backorder),
         low_at: stock.margins.get().low_at,
         escrow: data.escrow.skus().get(sku).map(|shares| quota_limit(shares.size)),
@@ -198,6 +208,8 @@ pub(crate) async fn put(
             description,
             is_stockless: request.no_stock,
             is_archived: request.archived,
+            is_discontinued: request.discontinued,
+            cost: request.cost.as_deref().map(read_cost).transpose()?,
         },
         listings,
         more,

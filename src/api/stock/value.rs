@@ -38,7 +38,7 @@ pub(super) fn amount(hundredths: i128) -> String {
     format!("{}.{:02}", hundredths / 100, hundredths % 100)
 }
 
-/// The levels that had units at the requested time, in no order.
+/// The levels that had units at the requested time, with the costs of that time, in no order.
 pub(super) fn valued_levels(
     Frozen { data, index, .. }: &Frozen,
     history: &History,
@@ -46,11 +46,12 @@ pub(super) fn valued_levels(
 ) -> Result<Vec<ValuedLevel>, Problem> {
     let calendar = Calendar::of(query.time_zone.as_deref())?;
     let mut undone: BTreeMap<(Id, Id), i64> = BTreeMap::new();
+    let mut end = u64::MAX;
     if let Some(day) = &query.day {
         let day = day.parse().ok().filter(|day| Some(*day) <= calendar.day(now_ms()));
         let wrong =
             || Problem::unprocessable("invalid", "day: today or earlier, such as 2026-12-31");
-        let end = day.and_then(|day| calendar.end_of(day)).ok_or_else(wrong)?;
+        end = day.and_then(|day| calendar.end_of(day)).ok_or_else(wrong)?;
         let failed = |error: HistoryError| Problem::internal(error.to_string());
         for (read, line) in
             history.between(history.first_after(end, *index).map_err(failed)?, *index).enumerate()
@@ -62,6 +63,10 @@ pub(super) fn valued_levels(
                 ));
             }
             let (index, movement, _) = line.map_err(failed)?;
+            // A count or a movement that was entered later belongs to the day of its own time.
+            if movement.occurred.is_some_and(|at| at <= end) {
+                continue;
+            }
             // Under today's name, the two sides of a rename cancel each other out.
             let sku = data.names.renames.since(&movement.sku, index.saturating_sub(1));
             let sum = undone.entry((sku.into(), movement.location.into())).or_default();
@@ -71,7 +76,7 @@ pub(super) fn valued_levels(
     }
     let mut levels = Vec::new();
     for (sku, stock) in data.stock.iter() {
-        let cost = stock.margins.get().unit_cost();
+        let cost = stock.cost_at(end);
         for (location, level) in stock.levels.iter() {
             let key = (sku.clone(), location);
             let units = level.on_hand.saturating_add(undone.remove(&key).unwrap_or(0));
@@ -80,7 +85,7 @@ pub(super) fn valued_levels(
     }
     // These levels no longer exist.
     levels.extend(undone.into_iter().map(|((sku, location), units)| {
-        let cost = data.stock.get(&sku).and_then(|stock| stock.margins.get().unit_cost());
+        let cost = data.stock.get(&sku).and_then(|stock| stock.cost_at(end));
         ValuedLevel { sku, location, units, cost }
     }));
     let is_own = |at: &str| {

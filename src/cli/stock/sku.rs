@@ -17,10 +17,10 @@ pub(crate) enum SkuCommand {
     /// Lists SKUs, like `stock list`.
     #[command(after_help = "Example:\n  stockraft sku list --search 'blue mug'")]
     List(super::StockFilterArgs),
-    /// Shows the name, the barcode, the picture and the former names of a SKU.
+    /// Shows the name, the barcode, the picture, the cost and the former names of a SKU.
     #[command(after_help = "Example:\n  stockraft sku show MUG-01")]
     Show(OneSku),
-    /// Sets a SKU's name, barcode or picture, or whether its stock is tracked. Creates the SKU if it is new.
+    /// Sets a SKU's name, barcode, picture or cost, or whether it is reordered or its stock is tracked. Creates the SKU if it is new.
     #[command(
         after_help = "Example:\n  stockraft sku set MUG-01 --name 'Mug, blue' --barcode 4006381333931\n  \
         stockraft sku set EBOOK --no-stock"
@@ -105,6 +105,12 @@ pub(crate) struct SkuChanges {
     /// The URL of its picture.
     #[arg(long, group = "change")]
     picture: Option<String>,
+    /// Its unit cost, such as 4.20. An empty text removes it, and a shop's cost applies again.
+    #[arg(long, group = "change")]
+    cost: Option<String>,
+    /// With true, its remaining units are sold, and it is never suggested for reordering.
+    #[arg(long, group = "change")]
+    discontinued: Option<bool>,
     /// Do not track stock, as for a service or a download: sales record no movements, and its listings are not updated.
     #[arg(long, group = "change", conflicts_with = "stock")]
     no_stock: bool,
@@ -163,10 +169,27 @@ pub(crate) async fn run(command: SkuCommand) -> Result<(), CommandError> {
         SkuCommand::Import(file) => return import::skus(calls::import_skus(), file).await,
         SkuCommand::List(args) => return super::list(args).await,
         SkuCommand::Show(sku) => (get(&sku), sku),
-        SkuCommand::Set(SkuChanges { of, name, barcode, picture, no_stock, stock }) => {
+        SkuCommand::Set(SkuChanges {
+            of,
+            name,
+            barcode,
+            picture,
+            cost,
+            discontinued,
+            no_stock,
+            stock,
+        }) => {
             let no_stock = (no_stock || stock).then_some(no_stock);
-            of.put(&SkuDefinition { name, barcode, picture, no_stock, ..SkuDefinition::default() })
-                .await?;
+            of.put(&SkuDefinition {
+                name,
+                barcode,
+                picture,
+                no_stock,
+                discontinued,
+                cost,
+                ..SkuDefinition::default()
+            })
+            .await?;
             (get(&of), of)
         }
         SkuCommand::Rename { old, new } => {
@@ -189,6 +212,8 @@ fn details(sku: &StockDetails) -> Rows {
         ("name", cell(&sku.name)),
         ("barcode", cell(&sku.barcode)),
         ("picture", cell(&sku.picture)),
+        ("cost", cell(&sku.cost)),
+        ("discontinued", cell(&sku.discontinued.unwrap_or_default())),
         ("available", if sku.no_stock { "no stock".into() } else { cell(&sku.total.available) }),
         ("archived", cell(&sku.archived)),
         ("former names", cell(&previous)),

@@ -27,6 +27,7 @@ fn sku_snapshot(data: &Data, sku: &str) -> SkuSnapshot {
     SkuSnapshot {
         texts: data.texts(sku),
         components: data.kits.components(sku).cloned().unwrap_or_default(),
+        is_discontinued: data.stock.get(sku).is_some_and(|stock| stock.status.is_discontinued),
     }
 }
 
@@ -49,6 +50,7 @@ impl Data {
             undo(now, before, &after)?;
         }
         undo(&mut now.components, before.components, &after.components)?;
+        undo(&mut now.is_discontinued, before.is_discontinued, &after.is_discontinued)?;
         self.stock.get(sku.as_str()).map(|_| now)
     }
 
@@ -64,21 +66,18 @@ impl Engine {
     pub(super) fn edit_for_change(
         &mut self,
         work: &mut Work,
-        SkuRow { sku, description, components, low_at, cost }: SkuRow,
+        SkuRow { sku, description, components, low_at, cost, is_discontinued }: SkuRow,
         done: &mut Vec<UndoRow>,
     ) -> MovementOutcome {
         let (before, is_new) =
             (sku_snapshot(&self.data, &sku), self.data.stock.get(sku.as_str()).is_none());
-        let edit = SkuEdit { description, ..SkuEdit::default() };
+        let edit = SkuEdit { description, is_discontinued, cost, ..SkuEdit::default() };
         let previous = numbers_of(&self.data, &sku);
         let settings = SkuSettings { components, low_at, edit, ..SkuSettings::default() };
         if let Reply::Rejected(reason) = self.map(work, &sku, settings) {
             return MovementOutcome::Rejected(reason);
         }
         let after = sku_snapshot(&self.data, &sku);
-        if cost.is_some() {
-            self.stock_mut(&sku).margins.change(|own| own.cost = cost);
-        }
         let numbers = Some([previous, numbers_of(&self.data, &sku)]).filter(|[was, is]| was != is);
         if before == after && numbers.is_none() && !is_new {
             return MovementOutcome::Duplicate;
@@ -88,14 +87,16 @@ impl Engine {
     }
 
     pub(super) fn undo_edited(&mut self, work: &mut Work, edited: &Edited) -> Result<(), String> {
-        let Some(SkuSnapshot { texts, components }) = self.data.sku_before(edited) else {
+        let Some(SkuSnapshot { texts, components, is_discontinued }) = self.data.sku_before(edited)
+        else {
             return Ok(());
         };
         self.put_texts(work, &edited.sku, &texts);
+        self.stock_mut(&edited.sku).status.is_discontinued = is_discontinued;
         let components =
             (edited.before.components != edited.after.components).then_some(components);
         if let Some([[_, cost], _]) = edited.numbers {
-            self.stock_mut(&edited.sku).margins.change(|own| own.cost = cost);
+            self.restore_cost(&edited.sku, cost);
         }
         let low_at = edited.numbers.map(|[[before, _], _]| before.unwrap_or(-1));
         match self.map(

@@ -97,11 +97,8 @@ impl Engine {
             }
             let (available, after) =
                 (data.sellable(&sku, stock), self.data.shortfalls(&sku, stock));
-            let low = stock
-                .margins
-                .get()
-                .low_at
-                .filter(|low| available <= *low && before.available > *low);
+            let low =
+                stock.reorder_point().filter(|low| available <= *low && before.available > *low);
             let low = low.map(|low_at| NoticeEvent::Low { available, low_at });
             let begun = after.iter().filter(|(location, _)| !before.short.contains_key(*location));
             let begun = begun.map(|(location, units)| NoticeEvent::Shortfall {

@@ -244,12 +244,17 @@ impl Engine {
         let stock = self.stock_mut(into);
         let margins = source.margins.get();
         stock.margins.change(|own| own.low_at = own.low_at.or(margins.low_at));
-        stock.margins.change(|own| own.cost = own.cost.or(margins.cost));
-        stock.margins.change(|own| own.shop_cost = own.shop_cost.or(margins.shop_cost));
+        if stock.past_costs.is_none() && stock.margins.get().unit_cost().is_none() {
+            stock.past_costs.clone_from(&source.past_costs);
+        }
         if plan.is_rename {
             stock.margins.change(|own| own.backorder = margins.backorder);
             stock.status = source.status;
         }
+        self.change_cost(into, |own| {
+            own.cost = own.cost.or(margins.cost);
+            own.shop_cost = own.shop_cost.or(margins.shop_cost);
+        });
         let mut texts = self.data.texts(into);
         for (text, other) in texts.all_mut().into_iter().zip(self.data.texts(from).into_all()) {
             let wins = other.source == TextSource::Person && text.source != TextSource::Person;

@@ -3,12 +3,14 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `texts` | names, barcodes and pictures, and who may set them |
+//! | `costs` | the unit cost, and the earlier ones |
 //! | `stockless` | SKUs without stock, such as services and downloads |
 //! | `merge` | renames a SKU, or merges it into another |
 //! | `sides` | the counts of merged SKUs, and the side that a late report concerns |
 //! | `renames` | looks up the current and the former names of a SKU |
 //! | `search` | searches and sorts all SKUs |
 
+mod costs;
 mod merge;
 mod owned;
 mod renames;
@@ -72,6 +74,12 @@ impl Engine {
         if let Some(is_stockless) = edit.is_stockless {
             self.stock_mut(sku).status.is_decided = true;
             self.set_stockless(work, sku, is_stockless);
+        }
+        if let Some(cost) = edit.cost {
+            self.change_cost(sku, |own| own.cost = (cost >= 0).then_some(cost));
+        }
+        if let Some(is_discontinued) = edit.is_discontinued {
+            self.stock_mut(sku).status.is_discontinued = is_discontinued;
         }
         if let Some(is_archived) = edit.is_archived {
             self.stock_mut(sku).status.is_archived = is_archived;

@@ -24,14 +24,19 @@ pub struct SkuRow {
     /// The same for its [cost](crate::stock::Margins::cost).
     #[serde(with = "formats::since_4")]
     pub cost: Option<i64>,
+    /// The same for its [status](crate::skus::SkuStatus::is_discontinued).
+    #[serde(with = "formats::since_5")]
+    pub is_discontinued: Option<bool>,
 }
 
-/// The texts and components of a SKU, which a row can change.
+/// The texts, components and status of a SKU, which a row can change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "the names say it")]
 pub struct SkuSnapshot {
     pub texts: SkuTexts,
     pub components: Parts,
+    #[serde(with = "formats::since_5")]
+    pub is_discontinued: bool,
 }
 
 /// The reorder point and the cost.

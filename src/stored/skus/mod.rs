@@ -11,6 +11,7 @@ use types::catalogue::Description;
 
 /// The status of a SKU: on sale or archived, with or without stock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "stored flags, which combine freely")]
 pub struct SkuStatus {
     /// True if lists hide it, and its listings show 0.
     pub is_archived: bool,
@@ -18,6 +19,9 @@ pub struct SkuStatus {
     pub is_stockless: bool,
     /// True if a person said whether it has stock. No channel changes that.
     pub is_decided: bool,
+    /// True if its remaining units are sold, and it is never reordered.
+    #[serde(with = "formats::since_5")]
+    pub is_discontinued: bool,
 }
 
 /// What a person says about a SKU. `None` leaves a value as it is.
@@ -29,6 +33,12 @@ pub struct SkuEdit {
     pub is_stockless: Option<bool>,
     /// See [`SkuStatus::is_archived`].
     pub is_archived: Option<bool>,
+    /// See [`SkuStatus::is_discontinued`].
+    #[serde(with = "formats::since_5")]
+    pub is_discontinued: Option<bool>,
+    /// Its [cost](crate::stock::Margins::cost). A negative one removes it.
+    #[serde(with = "formats::since_5")]
+    pub cost: Option<i64>,
 }
 
 /// A request to rename a SKU, or to merge it into another.

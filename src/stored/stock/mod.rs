@@ -5,6 +5,8 @@ pub mod kits;
 pub mod reservation;
 pub mod returns;
 
+use alloc::vec::Vec;
+
 use serde::{Deserialize, Serialize};
 
 use crate::collections::packed::Rare;
@@ -12,7 +14,7 @@ use crate::ledger::{Level, LevelUnits, Levels};
 use crate::listing::{Listing, ListingKey};
 use crate::skus::SkuStatus;
 use crate::skus::texts::SkuTexts;
-use crate::{Id, Packed, PackedMap};
+use crate::{Id, Millis, Packed, PackedMap};
 
 /// One SKU: its quantities, and its listings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +35,9 @@ pub struct Stock {
     /// Whether it is sold, and has stock.
     #[serde(with = "formats::since_3")]
     pub status: SkuStatus,
+    /// Its earlier unit costs, oldest first.
+    #[serde(with = "formats::since_5")]
+    pub past_costs: Option<Packed<Vec<PastCost>>>,
     /// The sum of the [velocities](crate::allocation::SalesVelocity::velocity) of its listings, lowered on their first
     /// day. Derived.
     #[serde(skip)]
@@ -62,7 +67,29 @@ impl Margins {
     }
 }
 
+/// A unit cost that was replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PastCost {
+    /// In ten-thousandths.
+    pub amount: i64,
+    /// The time of its replacement.
+    pub until: Millis,
+}
+
 impl Stock {
+    /// The unit cost at a time. A time without a cost has the next one that was set.
+    #[must_use]
+    pub fn cost_at(&self, time: Millis) -> Option<i64> {
+        let past = self.past_costs.iter().flat_map(Packed::get).find(|cost| time < cost.until);
+        past.map(|cost| cost.amount).or(self.margins.get().unit_cost())
+    }
+
+    /// Its reorder point, unless it is discontinued.
+    #[must_use]
+    pub fn reorder_point(&self) -> Option<i64> {
+        if self.status.is_discontinued { None } else { self.margins.get().low_at }
+    }
+
     /// Units that may still be sold, over all locations.
     #[must_use]
     pub fn available(&self) -> i64 {

@@ -23,7 +23,7 @@ impl Engine {
             current.source == cost.source || !self.is_cost_source(current.source, sku)
         });
         if may_set && current != Some(cost) {
-            self.stock_mut(sku).margins.change(|own| own.shop_cost = Some(cost));
+            self.change_cost(sku, |own| own.shop_cost = Some(cost));
         }
     }
 

@@ -347,7 +347,10 @@ pub fn skus(taste: Taste) -> BoxedStrategy<Command> {
     );
     let edit = edit.prop_map(|(sku, barcode, [is_stockless, is_archived])| {
         let description = Description { barcode, ..Description::default() };
-        super::skus::edit(&sku, SkuEdit { description, is_stockless, is_archived })
+        super::skus::edit(
+            &sku,
+            SkuEdit { description, is_stockless, is_archived, ..SkuEdit::default() },
+        )
     });
     prop_oneof![3 => merge, 1 => edit].boxed()
 }

@@ -37,6 +37,7 @@ pub fn command(node: &mut Node, words: &[&str]) -> Command {
                     description: Description { name, barcode, picture },
                     is_stockless,
                     is_archived,
+                    ..SkuEdit::default()
                 },
             )
         }
@@ -87,6 +88,10 @@ fn row(node: &Node, what: &str, sku: String, rest: &[&str]) -> (ChangeKind, Chan
             let at = rest.get(1).map(|time| super::START + super::words::duration(time));
             let level = CountedLevel { id, sku, location, difference, seen, at };
             (ChangeKind::Levels, ChangeRows::Levels(vec![level]))
+        }
+        "cost" => {
+            let row = SkuRow { sku, cost: Some(units()), ..SkuRow::default() };
+            (ChangeKind::Skus, ChangeRows::Skus(vec![row]))
         }
         "name" => {
             let description = Description { name: Some(rest.join(" ")), ..Description::default() };
