@@ -83,7 +83,12 @@ impl Engine {
             }
             TrustEvent::Finished(keys, step) => trust.finish_step(now, keys, step),
             TrustEvent::Resealed { old, new } => self.data.all_areas().reseal(&old, new),
-            TrustEvent::Exported(key) => trust.awaits_export &= trust.sealing_key != Some(key),
+            TrustEvent::Exported(key) => {
+                trust.awaits_export &= trust.sealing_key != Some(key);
+                if !self.before_0_5() {
+                    remember(&mut self.data.trust_mut().saved_keys, key);
+                }
+            }
         }
         Reply::Done
     }

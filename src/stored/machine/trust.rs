@@ -34,6 +34,9 @@ pub struct ClusterTrust {
     pub sealing_key: Option<u64>,
     /// True until a person exports that key.
     pub awaits_export: bool,
+    /// The ids of the cluster keys that a person has saved.
+    #[serde(with = "formats::since_5")]
+    pub saved_keys: BTreeSet<u64>,
 }
 
 /// An invitation that was not withdrawn.
@@ -131,7 +134,12 @@ impl ClusterTrust {
     /// The part that a restored cluster keeps. It has other members, and may have another CA.
     #[must_use]
     pub fn restored(&self) -> Self {
-        Self { rotations: self.rotations, sealing_key: self.sealing_key, ..Self::default() }
+        Self {
+            rotations: self.rotations,
+            sealing_key: self.sealing_key,
+            saved_keys: self.saved_keys.clone(),
+            ..Self::default()
+        }
     }
 
     /// The rotation, unless it has left this step or has other keys by now.
@@ -179,10 +187,10 @@ impl ClusterTrust {
     }
 }
 
-/// Adds a node to a set. A full set forgets its lowest id.
-pub fn remember(nodes: &mut BTreeSet<NodeId>, node: NodeId) {
-    if nodes.len() >= REMOVED_NODES_MAX {
-        nodes.pop_first();
+/// Adds the id of a node or a key to a set. A full set forgets its lowest id.
+pub fn remember(ids: &mut BTreeSet<u64>, id: u64) {
+    if ids.len() >= REMOVED_NODES_MAX {
+        ids.pop_first();
     }
-    nodes.insert(node);
+    ids.insert(id);
 }
