@@ -65,6 +65,16 @@ impl Backup {
         files::write_file(files::BACKUP, to, &self.stored.header, export).map(drop)
     }
 
+    /// Reads a backup in one pass, and compares its checksum. `body` gets the transfer form. Returns the last index that the
+    /// backup holds, and the result of `body`.
+    pub fn read<T>(
+        from: &mut dyn Read,
+        body: impl FnOnce(&mut dyn Read) -> Result<T, Halt>,
+    ) -> Result<(u64, T), Halt> {
+        let (header, content) = files::read_backup(from, body)?;
+        Ok((header.last.map_or(0, |id| id.index), content))
+    }
+
     /// Restores a file into a separate state machine, as a node would. The error says why a node could not restore
     /// it. Returns the last index that the file holds.
     ///

@@ -10,7 +10,7 @@ use crate::codec;
 use crate::durable::chunk::{self, Joiner};
 use crate::form::{LogEntryForm, LogId, MembersAt, MembersForm, PayloadForm, Vote};
 use crate::log::decode_entry;
-use crate::machine::files::SnapshotHeader;
+use crate::machine::files::{BACKUP, SnapshotHeader};
 use crate::transport::message::{
     Append, Appended, Ballot, CallResponse, Hello, Install, Lead, LeaderRejection, Led,
     MemberChange, PROTOCOL, PeerCall, PeerReply, PeerRequest, Purpose, SnapshotChunk, Welcome,
@@ -88,7 +88,7 @@ fn members(header: &SnapshotHeader) {
     assert_eq!(read.ok(), Some(stored), "a membership is read as another");
 }
 
-/// Decodes arbitrary bytes as a log record, as the header of a snapshot, as chunks of a value, and as a journal's file.
+/// Decodes arbitrary bytes as a log record, as the header of a snapshot or a backup, as chunks of a value, and as a journal's file.
 ///
 /// # Panics
 /// If a node would panic, or would take the data for something other than what was stored.
@@ -106,6 +106,7 @@ pub fn stored(bytes: &[u8]) {
         assert_eq!(decode_entry(&again).ok(), Some(entry), "an entry is read as another");
     }
     let _ = codec::decode_chunks::<SnapshotHeader>(&mut &*bytes, drop);
+    let _ = crate::Backup::read(&mut [&BACKUP[..], bytes].concat().as_slice(), |_| Ok(()));
     chunks(bytes);
     crate::durable::journal::read_any(bytes);
     crate::durable::Mark::<2>::parse(bytes);

@@ -16,6 +16,7 @@ use crate::{AGREEMENT, AdminApi, Problem, random_id};
 use base::clock::now_ms;
 use config::stored::{SECRET_KEYS, SettingName, SettingValues};
 use config::{Config, Scope};
+use connectors::settings::without_secrets;
 use model::access::TokenDetails;
 use model::cluster::Confirmation;
 use model::page::ListPage;
@@ -49,7 +50,7 @@ async fn list(State(admin): State<AdminApi>) -> Json<ListPage<SettingDetails>> {
 
 /// Creates or changes a setting for all nodes. It is stored encrypted. A new token or endpoint gets a random secret.
 ///
-/// This needs the scopes `read` and `write` too.
+/// Mail and backups are tried first, and a failure gives 422. This needs the scopes `read` and `write` too.
 #[utoipa::path(put, path = "/v1/settings/{name}", operation_id = "put_setting", tag = "cluster",
     params(("name" = String, Path)), request_body = SettingEdit,
     responses((status = 200, body = SavedSetting), (status = 409, description = "The config file has it", body = Problem)))]
@@ -65,7 +66,8 @@ async fn put(
     check_not_in_file(&admin, &name)?;
     admin.barrier().await?;
     admin.vault.prepare().await.map_err(Problem::not_begun)?;
-    let mut values = admin.vault.settings().remove(&name).flatten().unwrap_or_default();
+    let previous = admin.vault.settings().remove(&name).flatten().unwrap_or_default();
+    let mut values = previous.clone();
     // A stored password must not be sent to another server.
     if edits.get("server").is_some_and(|server| values.get("server") != Some(server)) {
         values.remove("password");
@@ -87,19 +89,44 @@ async fn put(
     } else if matches!(setting, SettingName::Endpoint(_)) && !values.contains_key("secret") {
         values.insert("secret".into(), token.insert(signing_secret()?).clone());
     }
-    let needs_0_5 = {
-        let mut config = Config::clone(&admin.config);
-        config.put_stored(&name, &values).map_err(wrong)?;
-        is_new_in_0_5(setting, &config)
-    };
-    if needs_0_5 && admin.read().state().before_0_5() {
+    let mut config = Box::new(Config::clone(&admin.config));
+    config.put_stored(&name, &values).map_err(wrong)?;
+    if is_new_in_0_5(setting, &config) && admin.read().state().before_0_5() {
         return Err(Problem::not_begun("this can be set once all members run release 0.5".into()));
+    }
+    Box::pin(try_out(&admin, setting, &config)).await.map_err(wrong)?;
+    if setting == SettingName::Backup && values != previous {
+        admin.metrics.backup.progress().is_requested = true;
     }
     let sealed = admin.vault.seal_setting(&name, &values);
     let sealed =
         sealed.ok_or_else(|| Problem::internal("the setting cannot be encrypted".into()))?;
     commit(&admin, name, Some(sealed)).await?;
     Ok(Json(SavedSetting { token }))
+}
+
+/// Sends a test mail, or writes a test file. A restored copy may do neither.
+async fn try_out(
+    admin: &AdminApi,
+    setting: SettingName<'_>,
+    config: &Config,
+) -> Result<(), String> {
+    if admin.read().state().is_copy() {
+        return Ok(());
+    }
+    match (setting, &config.backup) {
+        (SettingName::Mail, _) => {
+            let sent = crate::attention::try_mail(admin, &config.notify).await;
+            sent.map_err(|reason| format!("the test mail failed, so nothing was saved: {reason}"))
+        }
+        (SettingName::Backup, Some(backup)) => {
+            let written = node::backup::try_target(backup).await;
+            written.map_err(|reason| {
+                format!("backups cannot be stored there: {}", without_secrets(&reason))
+            })
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Removes a setting of the cluster.

@@ -69,6 +69,11 @@ impl BackupConfig {
         self.keep.or((!self.is_remote()).then_some(KEEP_DEFAULT))
     }
 
+    /// The encryption key, if there is one.
+    pub fn parsed_key(&self) -> Result<Option<BackupKey>, String> {
+        self.key.as_ref().map(|key| BackupKey::parse(key.expose())).transpose()
+    }
+
     /// Returns true if backups go to a bucket.
     #[must_use]
     pub fn is_remote(&self) -> bool {

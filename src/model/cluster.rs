@@ -250,7 +250,7 @@ pub struct BackupStatus {
     /// The directory or the bucket.
     pub to: Option<String>,
     pub encrypted: bool,
-    /// When the newest backup was made. It has passed a trial restore.
+    /// When the newest backup was made. It was read back and verified.
     pub made_at: Option<String>,
     /// When the next one is tried.
     pub due_at: Option<String>,
@@ -260,6 +260,27 @@ pub struct BackupStatus {
     pub failed_at: Option<String>,
     /// The reason for that failure.
     pub failure: Option<String>,
+    /// True if a restore needs a recovery key that nobody has saved.
+    #[serde(default)]
+    pub recovery_key_unsaved: bool,
+}
+
+/// The query of a backup's download.
+#[derive(Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct BackupQuery {
+    /// Compresses the file with gzip, once all members run release 0.5. Unpack it before `POST /cluster/restore`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub compress: bool,
+}
+
+/// The query of the recovery key's export.
+#[derive(Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct KeyExportQuery {
+    /// Leaves the key marked as unsaved, so that its reminder stays.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keep_reminder: bool,
 }
 
 /// The query that activates a restored copy.

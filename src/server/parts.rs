@@ -389,7 +389,15 @@ impl NodeParts {
 async fn back_up(admin: AdminApi, clock: Clock, stop: CancellationToken) {
     let run = || {
         let (config, metrics) = (Arc::clone(&admin.config), Arc::clone(&admin.metrics));
-        Box::pin(backup::run(config, admin.raft.clone(), Arc::clone(&clock), metrics, stop.clone()))
+        let keys = Arc::clone(&admin.vault.keys);
+        Box::pin(backup::run(
+            config,
+            admin.member(),
+            keys,
+            Arc::clone(&clock),
+            metrics,
+            stop.clone(),
+        ))
     };
     let member = admin.member();
     tokio::select! {

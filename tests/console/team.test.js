@@ -1,6 +1,7 @@
 // Promise: a team runs its second week in the browser, from the link that the first start prints. Each task begins on the home
 // page, needs at most six clicks, and is judged by what the shop shows. The rarer tasks are in upkeep.test.js.
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { after, before } from "node:test";
 import {
@@ -117,6 +118,17 @@ task("Ann", "set up backups and a token", async () => {
   assert.equal(await field("Every day at").inputValue(), "04:30");
   await sees(page, "me read, write, admin set in the config file");
   await inspect(page, "settings");
+});
+
+task("Ann", "save the recovery key", async () => {
+  await follow("Needs attention");
+  await follow("Save the recovery key");
+  const [download] = await Promise.all([page.waitForEvent("download"), click(page.getByRole("link", { name: "Download the recovery key" }))]);
+  assert.match(readFileSync(await download.path(), "utf8"), /^stockraft-key-/);
+  await page.reload();
+  await press("I have stored it safely");
+  await sees(page, "The recovery key is marked as saved");
+  await page.getByText("not saved", { exact: true }).waitFor({ state: "hidden" });
 });
 
 task("Ann", "add and test an outgoing webhook", async () => {

@@ -31,6 +31,8 @@ type Magic = [u8; 8];
 const SNAPSHOT: Magic = *b"SRAFTSNP";
 pub(crate) const BACKUP: Magic = *b"SRAFTBAK";
 const CRC_BYTES: u64 = 4;
+/// The checksum of any bytes that end with their own checksum.
+const CRC_RESIDUE: u32 = 0x2144_DF1C;
 const HEADER_BYTES_MAX: u32 = 1024 * 1024;
 const UNFINISHED: &str = "tmp";
 /// The most bytes of a snapshot that are written before a sync. With a single sync at the end, another thread that
@@ -231,36 +233,56 @@ pub(crate) fn write_file<W: Write>(
     header: &SnapshotHeader,
     body: impl FnOnce(&mut dyn Write) -> Result<(), Halt>,
 ) -> Result<W, Halt> {
-    let mut file = Summed { to, crc: crc32fast::Hasher::new() };
+    let mut file = Summed { inner: to, crc: crc32fast::Hasher::new() };
     let header = codec::encode(header);
     let length = u32::try_from(header.len()).map_err(|error| Halt(error.to_string()))?;
     file.write_all(&magic)?;
     file.write_all(&length.to_le_bytes())?;
     file.write_all(&header)?;
     body(&mut file)?;
-    let Summed { mut to, crc } = file;
+    let Summed { inner: mut to, crc } = file;
     to.write_all(&crc.finalize().to_le_bytes())?;
     Ok(to)
+}
+
+fn read_header(from: &mut dyn Read, magic: Magic) -> Result<SnapshotHeader, Halt> {
+    let mut found = Magic::default();
+    from.read_exact(&mut found)?;
+    if found != magic {
+        let magic = String::from_utf8_lossy(&magic);
+        return Err(Halt(format!("it does not begin with {magic}")));
+    }
+    let mut length = [0; 4];
+    from.read_exact(&mut length)?;
+    let length = u32::from_le_bytes(length);
+    if length > HEADER_BYTES_MAX {
+        return Err(Halt(format!("its header claims {length} bytes")));
+    }
+    let mut header = Vec::new();
+    from.take(u64::from(length)).read_to_end(&mut header)?;
+    codec::decode(&header).map_err(|error| Halt(error.to_string()))
+}
+
+/// Reads a backup in one pass, and compares its checksum. `body` need not read to the end.
+pub(crate) fn read_backup<T>(
+    from: &mut dyn Read,
+    body: impl FnOnce(&mut dyn Read) -> Result<T, Halt>,
+) -> Result<(SnapshotHeader, T), Halt> {
+    let summed = Summed { inner: from, crc: crc32fast::Hasher::new() };
+    let mut file = BufReader::with_capacity(64 * 1024, summed);
+    let header = read_header(&mut file, BACKUP)?;
+    let content = body(&mut file)?;
+    io::copy(&mut file, &mut io::sink())?;
+    if file.into_inner().crc.finalize() != CRC_RESIDUE {
+        return Err(Halt("it does not match its checksum".to_owned()));
+    }
+    Ok((header, content))
 }
 
 impl StoredSnapshot {
     fn open(path: &Path, magic: Magic) -> Result<Self, Halt> {
         let mut file = File::open(path)?;
-        let mut found = Magic::default();
-        file.read_exact(&mut found)?;
-        if found != magic {
-            let magic = String::from_utf8_lossy(&magic);
-            return Err(Halt(format!("it does not begin with {magic}")));
-        }
-        let mut length = [0; 4];
-        file.read_exact(&mut length)?;
-        let length = u32::from_le_bytes(length);
-        if length > HEADER_BYTES_MAX {
-            return Err(Halt(format!("its header claims {length} bytes")));
-        }
-        let mut header = Vec::new();
-        (&mut file).take(u64::from(length)).read_to_end(&mut header)?;
-        let header = codec::decode(&header).map_err(|error| Halt(error.to_string()))?;
+        let header = read_header(&mut file, magic)?;
         let from = file.stream_position()?;
         let to = file.metadata()?.len().checked_sub(CRC_BYTES).filter(|to| *to >= from);
         let to = to.ok_or_else(|| Halt("it is cut short".to_owned()))?;
@@ -277,7 +299,7 @@ impl StoredSnapshot {
     /// Reads the whole file and compares the checksum.
     pub(crate) fn verify(&self) -> Result<(), Halt> {
         let (_, to) = self.body;
-        let mut crc = Summed { to: io::sink(), crc: crc32fast::Hasher::new() };
+        let mut crc = Summed { inner: io::sink(), crc: crc32fast::Hasher::new() };
         let mut from = self.read_at(0, to);
         io::copy(&mut from, &mut crc)?;
         let mut expected = [0; 4];
@@ -368,21 +390,29 @@ impl Write for Steady {
     }
 }
 
-/// Computes the checksum of the bytes that are written through it.
-struct Summed<W> {
-    to: W,
+/// Computes the checksum of the bytes that pass through it.
+struct Summed<F> {
+    inner: F,
     crc: crc32fast::Hasher,
+}
+
+impl<R: Read> Read for Summed<R> {
+    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
+        let read = self.inner.read(bytes)?;
+        self.crc.update(bytes.get(..read).unwrap_or_default());
+        Ok(read)
+    }
 }
 
 impl<W: Write> Write for Summed<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let written = self.to.write(bytes)?;
+        let written = self.inner.write(bytes)?;
         self.crc.update(bytes.get(..written).unwrap_or_default());
         Ok(written)
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.to.flush()
+        self.inner.flush()
     }
 }
 
@@ -449,6 +479,20 @@ mod tests {
                 matches!(Files::open(dir.path()), Err(NodeStartError::Snapshot { .. })),
                 "cut at {at}"
             );
+        }
+    }
+
+    // A damaged backup would push a good one out.
+    #[test]
+    fn one_pass_finds_any_damage_of_a_backup() {
+        let whole =
+            write_file(BACKUP, Vec::new(), &header(7), |to| Ok(to.write_all(b"state")?)).unwrap();
+        let read = |mut bytes: &[u8]| read_backup(&mut bytes, |_| Ok(()));
+        assert_eq!(read(&whole), Ok((header(7), ())));
+        for at in 0..whole.len() {
+            let mut damaged = whole.clone();
+            damaged[at] ^= 0x10;
+            assert!(read(&damaged).is_err() && read(&whole[..at]).is_err(), "byte {at}");
         }
     }
 

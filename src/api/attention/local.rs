@@ -80,13 +80,8 @@ pub(super) fn standing_of_node(admin: &AdminApi) -> Vec<Condition> {
     for note in admin.config.notes() {
         add(Condition::config_warning(server), &format!("setting-{:x}", hash(&[&note])), &note);
     }
-    let free = free_bytes(&admin.config.node.data_dir);
-    if free < DISK_LOW_BYTES {
-        add(
-            Condition::disk_low(server),
-            "disk-low",
-            &format!("its disk has {} MiB left", free >> 20),
-        );
+    if let Some((condition, aspect, reason)) = of_space(admin, server) {
+        add(condition, aspect, &reason);
     }
     let average = fitness.average_sync().as_millis();
     if average > SYNC_SLOW_MS {
@@ -110,6 +105,19 @@ pub(super) fn standing_of_node(admin: &AdminApi) -> Vec<Condition> {
     all.extend(damage(admin, server));
     all.extend(stranded(admin, server));
     all
+}
+
+/// The condition, aspect and reason of a disk that is nearly full, or soon will be.
+fn of_space(admin: &AdminApi, server: &str) -> Option<(Condition, &'static str, String)> {
+    let free = free_bytes(&admin.config.node.data_dir);
+    if free < DISK_LOW_BYTES {
+        let reason = format!("its disk has {} MiB left", free >> 20);
+        return Some((Condition::disk_low(server), "disk-low", reason));
+    }
+    let filling = admin.attention.0.filling_disks.lock();
+    let (dir, days) = filling.iter().min_by_key(|(_, days)| **days)?;
+    let reason = format!("days until the disk of {} is full: {days}", dir.display());
+    Some((Condition::disk_filling(server), "disk-filling", reason))
 }
 
 /// The condition of a removed node whose inbox is not empty.

@@ -10,12 +10,14 @@
 //! | `oversold`, `orders`, `drifts`, `goods`, `masters`, `doubled`, `letters`, `shops`, `pushes`, `waiting`, `servers` | the conditions that follow from the state |
 //! | `local`, `faults`, `reports` | those that only one node sees; their way to the others; their stored form |
 //! | `cut_off` | the channels whose orders no node can record |
+//! | `disks` | the forecast of a full disk |
 //! | `folding` | one alert for each fix |
 //! | `hiding` | snoozing and dismissing |
 //! | `notify` | mail and chat |
 
 mod cut_off;
 mod digest;
+mod disks;
 mod doubled;
 mod drifts;
 mod faults;
@@ -50,6 +52,7 @@ use crate::{AdminApi, Problem, audits};
 pub(crate) use cut_off::{channel_faults, channels_lacking_orders};
 use findings::Findings;
 use model::attention::{AttentionItem, AttentionList, AttentionQuery, TestMessage};
+pub(crate) use notify::try_mail;
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: notices::list, list;
@@ -76,6 +79,7 @@ struct Cached {
     /// The faults of this node. They are listed here also while they cannot be committed.
     own_errors: Mutex<faults::OwnErrors>,
     failures: Mutex<folding::FailureTimes>,
+    filling_disks: Mutex<disks::DaysLeft>,
 }
 
 struct SharedList {
@@ -91,6 +95,7 @@ pub async fn run(admin: AdminApi, stop: CancellationToken) {
         stop.run_until_cancelled(Box::pin(cut_off::watch(&admin))),
         stop.run_until_cancelled(Box::pin(crate::caches::keep_warm(&admin))),
         stop.run_until_cancelled(folding::watch_failures(&admin)),
+        stop.run_until_cancelled(disks::watch(&admin)),
         stop.run_until_cancelled(hiding::prune(&admin)),
         stop.run_until_cancelled(audits::ledger::run(&admin)),
         notify::run(&admin, &stop)
@@ -114,7 +119,7 @@ pub(crate) async fn make(
         found.channel = channel.map(Into::into);
         servers::alarm(&mut found, &status, data);
         servers::members(&mut found, &status, data);
-        servers::keys(&mut found, &admin.config, &status, data);
+        servers::keys(&mut found, admin, &status, state);
         servers::topics(&mut found, state);
         servers::tables(&mut found, &state.tables());
         servers::recipients(&mut found, &recipients, data);

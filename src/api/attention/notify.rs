@@ -102,6 +102,12 @@ async fn commit(admin: &AdminApi, name: &str, event: RecipientEvent) -> Result<(
     admin.change(&Command::Attention(AttentionEvent::Recipient { name: name.into(), event })).await
 }
 
+/// Sends a test message with mail settings that are not saved yet.
+pub(crate) async fn try_mail(admin: &AdminApi, config: &NotifyConfig) -> Result<(), String> {
+    let Some(mail) = &config.mail else { return Ok(()) };
+    Target::Mail(mail).send(admin, &Message::test(config)).await
+}
+
 /// Sends a test message to each recipient.
 pub(super) async fn test(admin: &AdminApi) -> Vec<RecipientDetails> {
     let message = &Message::test(&admin.config.notify);

@@ -8,8 +8,8 @@ use state::{Data, State};
 
 use super::findings::Findings;
 use super::items::named;
+use crate::AdminApi;
 use crate::cluster::rotation;
-use config::Config;
 use model::attention::RecipientDetails;
 use model::conditions::Condition;
 
@@ -78,12 +78,13 @@ pub(super) fn members(found: &mut Findings, status: &NodeStatus, data: &Data) {
     }
 }
 
-/// Lists the next step from a removal to new keys.
-pub(super) fn keys(found: &mut Findings, config: &Config, status: &NodeStatus, data: &Data) {
+/// Lists the next step from a removal to new keys, and to a saved copy of them.
+pub(super) fn keys(found: &mut Findings, admin: &AdminApi, status: &NodeStatus, state: &State) {
     if status.removed {
         return;
     }
-    let keys = rotation::view(config, status, data);
+    let data = state.data();
+    let keys = rotation::view(&admin.config, status, data);
     if let Some((progress, rotation)) = keys.running.zip(data.trust.rotation.as_ref()) {
         found
             .add(Condition::rotation_unfinished().since(rotation.began).reason(progress.summary()));
@@ -93,6 +94,8 @@ pub(super) fn keys(found: &mut Findings, config: &Config, status: &NodeStatus, d
     }
     if keys.needs_export {
         found.add(Condition::key_not_exported());
+    } else if admin.config.backup.is_some() && admin.has_unsaved_key(state) {
+        found.add(Condition::recovery_key_unsaved());
     }
 }
 

@@ -19,7 +19,9 @@ use crate::http::view::DONE;
 use crate::stock::export;
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
-use model::cluster::{Activation, BackupStatus, Confirmation, RestoreQuery};
+use model::cluster::{Activation, BackupQuery, BackupStatus, Confirmation, RestoreQuery};
+use node::backup::{BackupKeys, BackupLayers};
+use node::credentials::all_sealed;
 
 /// The scheduled backups of this node: the newest one, the next one, and the last failure.
 #[utoipa::path(get, path = "/cluster/backup-status", operation_id = "backup_status", tag = "cluster",
@@ -28,6 +30,7 @@ pub(crate) async fn status(State(admin): State<AdminApi>) -> Json<BackupStatus> 
     let (settings, progress) =
         (admin.config.backup.as_ref(), admin.metrics.backup.progress().clone());
     let (failed_at, failure) = progress.failure.unzip();
+    let recovery_key_unsaved = admin.has_unsaved_key(admin.read().state());
     Json(BackupStatus {
         schedule: settings.map(|settings| settings.schedule.clone()),
         to: settings.map(|settings| settings.to.clone()),
@@ -37,6 +40,7 @@ pub(crate) async fn status(State(admin): State<AdminApi>) -> Json<BackupStatus> 
         failures: admin.metrics.backup.failures.get(),
         failed_at: failed_at.map(rfc3339),
         failure,
+        recovery_key_unsaved,
     })
 }
 
@@ -44,16 +48,24 @@ pub(crate) async fn status(State(admin): State<AdminApi>) -> Json<BackupStatus> 
 ///
 /// The file holds names and addresses of customers if webhooks did. An incomplete response is not a backup, and a restore
 /// refuses it.
-#[utoipa::path(get, path = "/cluster/backup", operation_id = "backup", tag = "cluster",
+#[utoipa::path(get, path = "/cluster/backup", operation_id = "backup", tag = "cluster", params(BackupQuery),
     responses((status = 200, content((Vec<u8> = "application/octet-stream")),
         headers(("X-Stockraft-Index" = u64, description = "Log index of the last entry that it holds"),
             ("X-Stockraft-Current" = bool, description = "False if the node reaches no leader, and may lack committed changes"))),
         (status = 503, description = "Nothing was agreed on yet, or too many exports go on", body = Problem)))]
-pub(crate) async fn backup(State(admin): State<AdminApi>) -> Result<Response, Problem> {
+pub(crate) async fn backup(
+    State(admin): State<AdminApi>,
+    Query(BackupQuery { compress }): Query<BackupQuery>,
+) -> Result<Response, Problem> {
     let turn = export::turn()?;
     let status = admin.raft.status();
     let is_current =
         status.has_majority() && status.reaches_leader() && admin.barrier().await.is_ok();
+    let layers = if compress {
+        BackupLayers::new(&BackupKeys::default(), admin.read().state())
+    } else {
+        BackupLayers::default()
+    };
     let backup = admin.raft.backup().await;
     let backup = backup.map_err(|error| Problem::unavailable(error.to_string()))?;
     let headers = [
@@ -61,7 +73,9 @@ pub(crate) async fn backup(State(admin): State<AdminApi>) -> Result<Response, Pr
         ("x-stockraft-index", backup.index().to_string()),
         ("x-stockraft-current", is_current.to_string()),
     ];
-    let body = export::body(turn, move |out| backup.write(out).map_err(io::Error::other));
+    let body = export::body(turn, move |out| {
+        layers.write(out, |to| backup.write(to).map_err(io::Error::other))
+    });
     Ok((headers, body).into_response())
 }
 
@@ -116,6 +130,13 @@ pub(crate) async fn activate(
 }
 
 impl AdminApi {
+    /// Returns true if a restore needs a recovery key that nobody has saved. Release 0.4 records that only after a rotation.
+    pub(crate) fn has_unsaved_key(&self, state: &state::State) -> bool {
+        let data = state.data();
+        let is_unsaved = !state.before_0_5() && !self.vault.keys.unsaved(data).is_empty();
+        (is_unsaved || data.trust.awaits_export) && all_sealed(data).next().is_some()
+    }
+
     /// Lifts the limits of a copy, unless its original responds.
     pub(crate) async fn activate(&self, activation: Activation) -> Result<(), Problem> {
         let original = self.read().state().data().identity.copy_of.clone();

@@ -1,8 +1,8 @@
 //! The commands of `stockraft cluster` that write, find, check and restore backups.
 
 use std::fs::File;
-use std::io::{BufReader, Read};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
@@ -18,9 +18,11 @@ use base::clock::now_ms;
 use base::http::Authorities;
 use base::terminal::{print_error, print_line};
 use client::{ApiResponse, calls};
-use config::{BackupKey, Config, S3, aws_variable};
-use model::cluster::{Confirmation, NodeRole, RestoreQuery};
-use node::backup::{self, BackupName, Guard, Opener, S3Bucket};
+use config::{BackupConfig, BackupKey, Config, S3, aws_variable};
+use model::cluster::{BackupQuery, Confirmation, NodeRole, RestoreQuery};
+use model::connect::ClusterKey;
+use node::backup::{self, BackupKeys, BackupName, Guard, S3Bucket};
+use node::credentials::ClusterKeys;
 
 /// How long a node may take to start a backup.
 const BACKUP_MAX: Duration = Duration::from_secs(10 * 60);
@@ -33,7 +35,10 @@ pub(crate) struct BackupSource {
     /// A backup's file or URL. A directory or a bucket means the newest backup in it.
     #[arg(required_unless_present = "config")]
     file: Option<PathBuf>,
-    /// The key of an encrypted backup.
+    /// The file from the console or from `cluster export-key`. It opens the backup, and the credentials and settings in it.
+    #[arg(long, value_name = "FILE")]
+    recovery_key: Option<PathBuf>,
+    /// The `backup.key` of an encrypted backup, if no recovery key opens it.
     #[arg(long, value_name = "env:NAME|file:PATH", value_parser = key)]
     key: Option<BackupKey>,
     /// A node's config, whose `[backup]` section has the destination, the credentials and the key. Without it, the
@@ -52,7 +57,7 @@ struct BackupLocation {
     folder: String,
     bucket: Option<S3Bucket>,
     name: Option<String>,
-    key: Option<BackupKey>,
+    keys: BackupKeys,
 }
 
 /// A backup on this machine's disk.
@@ -60,7 +65,7 @@ struct LocalBackup {
     /// Its path or URL, for messages.
     name: String,
     file: PathBuf,
-    key: Option<BackupKey>,
+    keys: BackupKeys,
     /// The directory of a download, which goes with this value.
     _download: Option<TempDir>,
 }
@@ -79,10 +84,14 @@ impl BackupSource {
             .as_ref()
             .map(|config| config.backup.as_ref().ok_or("the config has no section [backup]"))
             .transpose()?;
-        let own_key = settings
-            .and_then(|settings| settings.key.as_ref())
-            .map(|key| BackupKey::parse(key.expose()));
-        let key = self.key.map(Ok).or(own_key).transpose()?;
+        let own_key = settings.map_or(Ok(None), BackupConfig::parsed_key)?;
+        let recovery = self.recovery_key.map(|file| {
+            ClusterKeys::of_export(&file).map_err(|error| format!("{}: {error}", file.display()))
+        });
+        let keys = BackupKeys {
+            backup: self.key.or(own_key),
+            recovery: recovery.transpose()?.map(Arc::new),
+        };
         let given = self.file.map(|file| file.to_string_lossy().into_owned());
         let at = match (given, settings) {
             // A name that `list-backups` has printed.
@@ -106,7 +115,7 @@ impl BackupSource {
         let bucket = is_url
             .then(|| bucket(&folder, settings.and_then(|settings| settings.s3.clone())))
             .transpose()?;
-        Ok(BackupLocation { folder, bucket, name, key })
+        Ok(BackupLocation { folder, bucket, name, keys })
     }
 
     /// Finds the backup, and downloads it if it is in a bucket.
@@ -134,7 +143,7 @@ impl BackupSource {
             return Ok(LocalBackup {
                 file: whole.clone().into(),
                 name: whole,
-                key: location.key,
+                keys: location.keys,
                 _download: None,
             });
         };
@@ -153,7 +162,7 @@ impl BackupSource {
             bucket.get(&name, &File::create(&file).map_err(|error| failed(&error))?, show).await;
         bar.finish_and_clear();
         got.map_err(|reason| failed(&reason))?;
-        Ok(LocalBackup { name: whole, file, key: location.key, _download: Some(dir) })
+        Ok(LocalBackup { name: whole, file, keys: location.keys, _download: Some(dir) })
     }
 }
 
@@ -212,24 +221,22 @@ impl LocalBackup {
         CommandError::Operation(format!("{}: {error}", self.name))
     }
 
-    /// The key that the file needs; `None` if it is not encrypted.
-    fn needed_key(&self) -> std::io::Result<Option<&BackupKey>> {
-        let mut first = Vec::new();
-        File::open(&self.file)?.take(16).read_to_end(&mut first)?;
-        if !backup::is_sealed(&first) {
-            return Ok(None);
-        }
-        let missing = "it is encrypted: name its key, as in --key env:STOCKRAFT_BACKUP_KEY";
-        self.key.as_ref().map(Some).ok_or_else(|| std::io::Error::other(missing))
+    fn guard(&self) -> Guard {
+        Guard::new(&self.file.with_file_name("."), 0, CancellationToken::new())
     }
 
-    /// Opens the backup for reading, and decrypts it if necessary.
-    fn open(&self) -> std::io::Result<Box<dyn Read + Send>> {
-        let from = BufReader::new(File::open(&self.file)?);
-        if let Some(key) = self.needed_key()? {
-            return Ok(Box::new(Opener::new(from, key)?));
+    /// Returns an error if the recovery key opens none of the backup's secrets. The restore or the check reports any damage.
+    async fn check_recovery_key(&self) -> Result<(), CommandError> {
+        let Some(recovery) = &self.keys.recovery else { return Ok(()) };
+        let (file, keys, guard) = (self.file.clone(), self.keys.clone(), self.guard());
+        if let Ok(Ok(scanned)) =
+            base::task::blocking(move || backup::scan(&file, &keys, &guard)).await
+            && !scanned.key_ids.is_empty()
+            && !scanned.key_ids.iter().any(|id| recovery.has(*id))
+        {
+            return Err(self.failed(&std::io::Error::other(backup::WRONG_RECOVERY_KEY)));
         }
-        Ok(Box::new(from))
+        Ok(())
     }
 }
 
@@ -241,8 +248,10 @@ pub(crate) async fn save(target: &NodeAddress, file: &Path) -> Result<(), Comman
     if is_there && !backup::is_backup(file).map_err(|error| other(&error))? {
         return Err(other(&"it is there and is no backup, so it is not overwritten"));
     }
+    let compress = file.extension().is_some_and(|extension| extension == "gz");
+    let call = calls::backup().query(&BackupQuery { compress });
     // The node writes a snapshot before it answers.
-    let backup = client(target)?.patient(BACKUP_MAX).download(&calls::backup()).await?;
+    let backup = client(target)?.patient(BACKUP_MAX).download(&call).await?;
     if backup.header("x-stockraft-current") == Some("false") {
         print_error(
             "warning: this node reaches no leader, so the backup may lack committed changes",
@@ -278,12 +287,13 @@ pub(crate) async fn list(source: BackupSource) -> Result<(), CommandError> {
 
 pub(crate) async fn check(source: BackupSource) -> Result<(), CommandError> {
     let found = source.fetch().await?;
+    found.check_recovery_key().await?;
+    // A missing key is no verdict on the backup.
+    found.keys.open(&found.file).map_err(|error| found.failed(&error))?;
     let check = move || {
-        let key = found.needed_key().map_err(|error| found.failed(&error))?;
         let mut scratch = found.file.clone().into_os_string();
         scratch.push(".check");
-        let guard = Guard::new(&found.file.with_file_name("."), 0, CancellationToken::new());
-        let index = backup::check(&found.file, key, Path::new(&scratch), &guard)
+        let index = backup::check(&found.file, &found.keys, Path::new(&scratch), &found.guard())
             .map_err(CommandError::Operation)?;
         print_line(&format!("{}: it can be restored, as of log index {index}", found.name));
         Ok(())
@@ -299,9 +309,13 @@ pub(crate) async fn restore(
     one_node(target)?;
     let client = client(target)?.patient(RESTORE_MAX);
     let found = source.fetch().await?;
-    let backup = found.open().map_err(|error| found.failed(&error))?;
+    found.check_recovery_key().await?;
+    let backup = found.keys.open(&found.file).map_err(|error| found.failed(&error))?;
     let call = calls::restore().query(&RestoreQuery { shadow });
     let response = if cluster::status(target).await?.role == NodeRole::Uninitialised {
+        if let Some(recovery) = &found.keys.recovery {
+            fetch(target, calls::import_key(&ClusterKey { key: recovery.export() })).await?;
+        }
         client.json_response(client.upload(&call, backup).await?)?
     } else {
         // This node will refuse. Ask without the file, because a refusal during the upload would look like a broken

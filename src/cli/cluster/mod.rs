@@ -159,6 +159,7 @@ pub(super) enum ClusterCommand {
     #[command(after_help = "Example:\n  stockraft cluster backup monday.stockraft")]
     Backup {
         /// The file to write, or - for standard output. Only its owner can read it, because it contains webhook data.
+        /// A name that ends with .gz gives a compressed file.
         file: PathBuf,
         #[command(flatten)]
         target: NodeAddress,
@@ -177,7 +178,7 @@ pub(super) enum ClusterCommand {
     /// Bootstraps a cluster from a backup, on a node that belongs to none. Unless you pass --shadow, all nodes of the old
     /// cluster and their data directories must be gone.
     #[command(
-        after_help = "Example:\n  stockraft cluster restore monday.stockraft\n  stockraft cluster restore --config /etc/stockraft/node.toml"
+        after_help = "Example:\n  stockraft cluster restore monday.stockraft --recovery-key cluster.key\n  stockraft cluster restore --config /etc/stockraft/node.toml"
     )]
     Restore {
         #[command(flatten)]
@@ -205,7 +206,7 @@ pub(super) enum ClusterCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Exports the key that encrypts channel credentials. Backups do not contain it; store it separately from them.
+    /// Exports the recovery key, which opens the credentials and settings in backups. Store it separately from them.
     #[command(after_help = "Example:\n  stockraft cluster export-key cluster.key")]
     ExportKey {
         /// The file to write, which must be new, or - for standard output.

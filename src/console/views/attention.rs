@@ -197,6 +197,7 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
             vec![link("Open the topic", "system/topic", &[("topic", item.parameters.get("topic").map_or("", String::as_str))])]
         }
         Action::RotateKeys | Action::ShowRotation => vec![link("Open Keys and members", "system/members", &[])],
+        Action::SaveRecoveryKey => vec![link("Save the recovery key", "settings", &[])],
         Action::OpenSystem => vec![link("Open System", "system", &[])],
         Action::ActivateCopy | Action::ConfirmClock => vec![link("Open System", "system/commands", &[])],
         Action::UseAdapter => vec![action("Use the adapter", "pushes", &[channel, ("pushes", "true")])],

@@ -107,10 +107,13 @@ codes! {
     RotationUnfinished = rotation_unfinished(): Setup, Warning, ShowRotation,
         "A key rotation has not finished, so the former keys may still work.",
         "It continues by itself. Start or fix the servers that it waits for, or remove them.";
-    KeyNotExported = key_not_exported(): Setup, Warning, None,
+    KeyNotExported = key_not_exported(): Setup, Warning, SaveRecoveryKey,
         "The cluster key was rotated. The credentials in new backups need the new key.",
-        "Export the new key, and keep the file apart from the backups.",
+        "Save the new recovery key, and keep the file apart from the backups.",
         "Run `stockraft cluster export-key FILE`.";
+    RecoveryKeyUnsaved = recovery_key_unsaved(): Setup, Warning, SaveRecoveryKey,
+        "Nobody has saved the recovery key. Without it, a backup cannot restore your shop connections and settings.",
+        "Save it as an owner, and keep it apart from this server and the backups.";
     UpgradePending = upgrade_pending(): Setup, Warning, OpenSystem,
         "Some members run an earlier release.",
         "Upgrade them.";
@@ -177,6 +180,9 @@ codes! {
     DiskLow = disk_low(server): Server, Warning, None,
         "{server} is running out of disk space.",
         "Make the disk larger.";
+    DiskFilling = disk_filling(server): Server, Warning, None,
+        "{server} has a disk that will be full in about a month or less, at its current rate.",
+        "Make the disk larger, or keep fewer backups on it.";
     ClockJumped = clock_jumped(server, difference): Setup, Error, ConfirmClock,
         "{server} does not follow its clock, which has jumped {difference}. It counts on from its last known time.",
         "If the clock is wrong, correct it. Confirm it only if it is right, as after a long downtime.";

@@ -1,36 +1,49 @@
 //! Scheduled backups of a node.
 //!
-//! A backup is written beside the older ones under a temporary name, and restored into a replica of its own. Only then
-//! does it get its final name, and older ones may be removed. So there is a complete backup at any time.
+//! A backup is streamed to a temporary name beside the older ones, and read back. Only then does it get its final name, and
+//! older ones are removed. So there is a complete backup at any time.
 //!
-//! `seal` encrypts a backup, `s3` keeps it in a bucket, and `guard` keeps it from filling the disk.
+//! | module | job |
+//! | --- | --- |
+//! | `layers`, `seal` | compress and encrypt a backup |
+//! | `verify` | checks it |
+//! | `s3` | keeps it in a bucket |
+//! | `guard`, `room` | keep it from filling the disk, and delete old ones from a full disk |
+//! | `trial` | tries a new destination |
+//! | `stopped` | backs up a node that does not run |
 
 mod guard;
+mod layers;
+mod room;
 mod s3;
 mod seal;
 mod stopped;
+mod trial;
+mod verify;
 
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Read as _, Write};
+use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::{Clock, Raft, Role, durable};
+use cluster::{Clock, Role, durable};
 use tokio_util::sync::CancellationToken;
 
+use crate::credentials::ClusterKeys;
 use crate::metrics::NodeMetrics;
-use crate::replica::Replica;
+use crate::replica::cluster_view::{ClusterMember, ClusterView as _};
 use base::clock::rfc3339;
-use config::cron;
-use config::{BackupKey, Config};
-use seal::Sealer;
+use config::{Config, cron};
+use room::Room;
 
 pub use guard::Guard;
+pub use layers::{BackupKeys, BackupLayers, WRONG_RECOVERY_KEY, is_backup};
 pub use s3::S3Bucket;
-pub use seal::{Opener, is_sealed};
 pub use stopped::of_stopped_node;
+pub use trial::try_target;
+pub use verify::{ScannedBackup, check, scan};
 
 /// The directory in `data_dir` for files that are needed while a backup is made.
 const SCRATCH: &str = "backup";
@@ -44,15 +57,14 @@ const UNFINISHED: &str = ".part";
 const CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// How long a node waits to learn that it has all committed changes.
 const CURRENT: Duration = Duration::from_secs(10);
-/// A restored backup takes up to this many times the bytes of its file.
-const RESTORED_FACTOR: u64 = 3;
 /// The pause before a failed backup is tried again.
 const RETRY_MS: u64 = 10 * 60 * 1_000;
 
 /// Makes backups until `stop`.
 pub async fn run(
     config: Arc<Config>,
-    raft: Raft,
+    member: ClusterMember,
+    cluster_keys: Arc<ClusterKeys>,
     clock: Clock,
     node_metrics: Arc<NodeMetrics>,
     stop: CancellationToken,
@@ -64,26 +76,28 @@ pub async fn run(
     };
     let data_dir = config.node.data_dir.clone();
     let guard = Guard::new(&data_dir, config.ingest.min_free_disk.0, stop.clone());
-    let maker = Maker { settings, data_dir, node: config.node.id, raft, guard };
+    let maker = Maker { settings, data_dir, node: config.node.id, member, cluster_keys, guard };
     let to = &maker.settings.to;
     let work = async {
         let began = clock();
         // A time that a wrong clock has left would put all backups off until then.
         let mut last = maker.last_done().filter(|last| *last <= began);
         metrics.made_at(last);
+        let mut is_requested = std::mem::take(&mut metrics.progress().is_requested);
         loop {
             let due = cron::next(&maker.settings.schedule, last.unwrap_or(began));
             // The schedule was parsed when the node started.
             let Ok(due) = due else { return };
+            let due = if is_requested { began } else { due };
             metrics.expected_at(Some(due));
-            while clock() < due || maker.raft.status().role == Role::Uninitialised {
+            while clock() < due || maker.member.raft.status().role == Role::Uninitialised {
                 let left = Duration::from_millis(due.saturating_sub(clock()));
                 tokio::time::sleep(left.clamp(Duration::from_millis(100), CHECK_INTERVAL)).await;
             }
             let now = clock();
             match maker.make(now).await {
                 Ok(index) => {
-                    last = Some(now);
+                    (last, is_requested) = (Some(now), false);
                     metrics.made_at(last);
                     tracing::info!(index, to, "a backup was made and checked");
                     if let Err(reason) = maker.remove_old(now).await {
@@ -113,7 +127,8 @@ struct Maker {
     settings: config::BackupConfig,
     data_dir: PathBuf,
     node: u64,
-    raft: Raft,
+    member: ClusterMember,
+    cluster_keys: Arc<ClusterKeys>,
     guard: Guard,
 }
 
@@ -149,26 +164,42 @@ impl Maker {
     /// Makes one backup. Returns the last log index in it.
     async fn make(&self, now: u64) -> Result<u64, String> {
         // An old copy under a new name would be the one that a restore takes, and would push a better one out.
-        let current = self.raft.barrier(CURRENT).await;
+        let current = self.member.raft.barrier(CURRENT).await;
         current.map_err(|error| {
             format!("this node may lack committed changes, and makes no stale backup: {error}")
         })?;
+        let made = Box::pin(self.attempt(now)).await;
+        let Err(reason) = &made else { return made };
+        match self.make_room(now).await {
+            Ok(0) => made,
+            Ok(deleted) => {
+                tracing::warn!(deleted, "old backups were deleted from a full disk");
+                Box::pin(self.attempt(now)).await
+            }
+            Err(error) => Err(format!("{reason}. No old backup can be deleted: {error}")),
+        }
+    }
+
+    async fn attempt(&self, now: u64) -> Result<u64, String> {
+        let keys = self.keys()?;
+        // The version is read before the snapshot, so that a switch cannot put new layers around old data.
+        let layers = self.member.read_state(|state| BackupLayers::new(&keys, state));
         let scratch = Scratch::new(self.data_dir.join(SCRATCH)).map_err(|e| e.to_string())?;
-        self.guard.has_room(self.raft.snapshot_bytes()).map_err(|error| error.to_string())?;
-        let backup = self.raft.backup().await.map_err(|error| error.to_string())?;
-        let key = self.key()?;
+        self.guard
+            .has_room(self.member.raft.snapshot_bytes())
+            .map_err(|error| error.to_string())?;
+        let backup = self.member.raft.backup().await.map_err(|error| error.to_string())?;
         let name = format!("{}{}{SUFFIX}", self.prefix(), time_in_name(now));
         let bucket = self.bucket()?;
         let dir = if bucket.is_some() { scratch.0.clone() } else { self.settings.dir() };
         let unfinished = dir.join(format!("{name}{UNFINISHED}"));
-        let (part, checked, guard) =
-            (unfinished.clone(), scratch.0.join("check"), self.guard.clone());
+        let (part, guard) = (unfinished.clone(), self.guard.clone());
         let write = move || -> Result<u64, String> {
-            let written =
-                write(&part, key.as_ref(), &guard, |to| backup.write(to).map_err(io::Error::other));
-            let index = written
-                .map_err(|error| format!("{}: {error}", part.display()))
-                .and_then(|()| check(&part, key.as_ref(), &checked, &guard));
+            let body = |to: &mut dyn Write| backup.write(to).map_err(io::Error::other);
+            let index = write(&part, &guard, |to| layers.write(to, body))
+                .and_then(|()| scan(&part, &keys, &guard))
+                .map(|scanned| scanned.index)
+                .map_err(|error| format!("{}: {error}", part.display()));
             if index.is_err() {
                 let _ = fs::remove_file(&part);
             }
@@ -191,8 +222,36 @@ impl Maker {
         self.settings.s3.as_ref().map(|s3| S3Bucket::new(&self.settings.to, s3)).transpose()
     }
 
-    fn key(&self) -> Result<Option<BackupKey>, String> {
-        self.settings.key.as_ref().map(|key| BackupKey::parse(key.expose())).transpose()
+    fn keys(&self) -> Result<BackupKeys, String> {
+        Ok(BackupKeys {
+            backup: self.settings.parsed_key()?,
+            recovery: Some(Arc::clone(&self.cluster_keys)),
+        })
+    }
+
+    /// Keeps the backups that retention covers. A name that a wrong clock has left would count as the newest for years.
+    fn own(&self, mut all: Vec<BackupName>, now: u64) -> Vec<BackupName> {
+        all.retain(|backup| backup.node == self.node && !backup.is_later_than(now));
+        all
+    }
+
+    /// Deletes old backups if the directory has no room for a new one. Returns their number.
+    async fn make_room(&self, now: u64) -> io::Result<usize> {
+        let dir = self.settings.dir();
+        if self.settings.is_remote() || !dir.is_dir() {
+            return Ok(0);
+        }
+        self.remove_unfinished(&dir)?;
+        let own = self.own(in_directory(&dir)?, now);
+        let backups: Vec<_> = own.iter().map(|backup| dir.join(&backup.name)).collect();
+        let room = Room {
+            free_bytes: durable::free_bytes(&dir),
+            reserved_bytes: self.guard.reserved_in(&dir, self.member.raft.snapshot_bytes())?,
+        };
+        let keep = self.settings.keep().unwrap_or(usize::MAX);
+        let (keys, guard) = (self.keys().map_err(io::Error::other)?, self.guard.clone());
+        let delete = move || room.make(&backups, keep, |path| scan(path, &keys, &guard).is_ok());
+        base::task::blocking(delete).await.map_err(io::Error::other)?
     }
 
     /// The start of this node's file names. Nodes may share a directory.
@@ -203,9 +262,8 @@ impl Maker {
     /// Removes this node's oldest backups.
     async fn remove_old(&self, now: u64) -> Result<(), String> {
         let Some(keep) = self.settings.keep() else { return Ok(()) };
-        let old = |mut all: Vec<BackupName>| {
-            // A name that a wrong clock has left would count as the newest for years.
-            all.retain(|backup| backup.node == self.node && !backup.is_later_than(now));
+        let old = |all| {
+            let mut all = self.own(all, now);
             all.truncate(all.len().saturating_sub(keep));
             all
         };
@@ -288,17 +346,9 @@ pub fn in_directory(dir: &Path) -> io::Result<Vec<BackupName>> {
     Ok(all)
 }
 
-/// Returns true if a file is a backup, encrypted or not.
-pub fn is_backup(path: &Path) -> io::Result<bool> {
-    let mut first = Vec::new();
-    File::open(path)?.take(16).read_to_end(&mut first)?;
-    Ok(cluster::Backup::begins(&first) || is_sealed(&first))
-}
-
 /// Writes a file that only its owner can read, and returns once it is durable.
 fn write(
     path: &Path,
-    key: Option<&BackupKey>,
     guard: &Guard,
     body: impl FnOnce(&mut dyn Write) -> io::Result<()>,
 ) -> io::Result<()> {
@@ -306,59 +356,7 @@ fn write(
         durable::create_dir(dir)?;
     }
     let file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
-    let mut file = BufWriter::with_capacity(1 << 16, guard.around(file));
-    if let Some(key) = key {
-        let mut sealer = Sealer::new(file, key)?;
-        body(&mut sealer)?;
-        file = sealer.finish()?;
-    } else {
-        body(&mut file)?;
-    }
+    let mut file = BufWriter::with_capacity(layers::BUFFER_BYTES, guard.around(file));
+    body(&mut file)?;
     file.into_inner()?.inner.sync_all()
-}
-
-/// Restores a backup into a replica of its own below `scratch`. Returns the last log index in it. An error says why no
-/// node could restore it.
-pub fn check(
-    file: &Path,
-    key: Option<&BackupKey>,
-    scratch: &Path,
-    guard: &Guard,
-) -> Result<u64, String> {
-    let whole = || -> Result<u64, String> {
-        let scratch = Scratch::new(scratch.into()).map_err(|error| error.to_string())?;
-        let plain = scratch.0.join("plain");
-        let mut file = file;
-        if let Some(key) = key {
-            let sealed = File::open(file).and_then(|sealed| Opener::new(sealed, key));
-            let copied = sealed.and_then(|mut sealed| {
-                io::copy(&mut sealed, &mut guard.around(private(&plain)?))?;
-                Ok(())
-            });
-            copied.map_err(|error| error.to_string())?;
-            file = &plain;
-        }
-        let bytes = fs::metadata(file).map_err(|error| error.to_string())?.len();
-        guard.has_room(RESTORED_FACTOR * bytes).map_err(|error| error.to_string())?;
-        let replica = Replica::for_replay(&scratch.0.join("state"), Arc::new(NodeMetrics::new()));
-        let mut replica = replica.map_err(|error| error.to_string())?;
-        let guarded = |body| -> Box<dyn io::Read> {
-            Box::new(io::BufReader::with_capacity(1 << 16, guard.around(body)))
-        };
-        let checked =
-            cluster::Backup::check(file, &mut replica, &scratch.0.join("snapshot"), guarded);
-        checked.map_err(|error| error.to_string())
-    };
-    whole().map_err(|reason| {
-        let verdict = if reason.contains(guard::NO_ROOM) {
-            "it cannot be checked"
-        } else {
-            "it cannot be restored"
-        };
-        format!("{}: {verdict}: {reason}", file.display())
-    })
-}
-
-fn private(path: &Path) -> io::Result<File> {
-    File::options().write(true).create_new(true).mode(0o600).open(path)
 }

@@ -31,8 +31,7 @@ fn key_of_file(key: &BackupKey, salt: &[u8; SALT_BYTES]) -> io::Result<LessSafeK
 }
 
 /// Returns true if a file that begins with these bytes is an encrypted backup.
-#[must_use]
-pub fn is_sealed(first: &[u8]) -> bool {
+pub(super) fn is_sealed(first: &[u8]) -> bool {
     first.starts_with(MAGIC)
 }
 
@@ -95,7 +94,7 @@ impl<W: Write> Write for Sealer<W> {
 }
 
 /// Decrypts what it reads. Fails for a wrong key, a damaged file and one that was cut short.
-pub struct Opener<R> {
+pub(super) struct Opener<R> {
     from: R,
     key: LessSafeKey,
     number: u64,
@@ -106,7 +105,7 @@ pub struct Opener<R> {
 
 impl<R: Read> Opener<R> {
     /// Reads the beginning of the file.
-    pub fn new(mut from: R, key: &BackupKey) -> io::Result<Self> {
+    pub(super) fn new(mut from: R, key: &BackupKey) -> io::Result<Self> {
         let mut magic = [0; MAGIC.len()];
         let mut salt = [0; SALT_BYTES];
         from.read_exact(&mut magic)?;

@@ -1,17 +1,18 @@
 //! The backup of a node that does not run. The log is replayed in a scratch directory beside the new file.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io::{self, BufRead as _, BufReader, Write};
+use std::fs;
+use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
 use cluster::{StoppedNode, durable};
-use config::{BackupKey, Config};
+use config::{BackupConfig, Config};
 use tokio_util::sync::CancellationToken;
 
-use super::{Guard, Opener, Scratch, is_sealed, write};
+use super::{BackupKeys, Guard, Scratch, write};
+use crate::credentials::ClusterKeys;
 use crate::replica::Replica;
 
 /// Writes a backup to a new file, and returns its last log index. `base` is an older backup that takes the place of the node's
@@ -40,32 +41,29 @@ pub fn of_stopped_node(
     let [start, unfinished, snapshots] =
         ["base", "backup", "snapshots"].map(|name| scratch.0.join(name));
     if let Some(base) = base {
-        write(&start, None, &guard, |to| decrypt(config, base, to)).map_err(about(base))?;
+        write(&start, &guard, |to| unpack(config, base, to)).map_err(about(base))?;
     } else if !node.has_complete_log()? {
         let own = |to: &mut dyn Write| Ok(node.snapshot(&mut open(data_dir)?)?.write(to)?);
-        write(&start, None, &guard, own).map_err(|error| {
+        write(&start, &guard, own).map_err(|error| {
             io::Error::other(format!("{error}. Name the newest good backup with --base"))
         })?;
     }
     let start = start.exists().then_some(start.as_path());
     let backup = node.replay(start, skip, &mut open(&scratch.0)?, &snapshots)?;
-    write(&unfinished, None, &guard, |to| Ok(backup.write(to)?))?;
+    write(&unfinished, &guard, |to| Ok(backup.write(to)?))?;
     fs::rename(unfinished, file)?;
     durable::sync_dir(&file.with_file_name("."))?;
     Ok(backup.index())
 }
 
-/// Copies a backup. An encrypted one needs the key in the config.
-fn decrypt(config: &Config, backup: &Path, to: &mut dyn Write) -> io::Result<()> {
-    let mut from = BufReader::new(File::open(backup)?);
-    if !is_sealed(from.fill_buf()?) {
-        return io::copy(&mut from, to).map(drop);
-    }
-    let key = config.backup.as_ref().and_then(|settings| settings.key.as_ref());
-    let key =
-        key.ok_or_else(|| io::Error::other("it is encrypted, and the config has no backup.key"))?;
-    let key = BackupKey::parse(key.expose()).map_err(io::Error::other)?;
-    io::copy(&mut Opener::new(from, &key)?, to).map(drop)
+/// Copies a backup without its layers. An encrypted one needs the key in the config, or the node's cluster key.
+fn unpack(config: &Config, file: &Path, to: &mut dyn Write) -> io::Result<()> {
+    let own = config.backup.as_ref().map_or(Ok(None), BackupConfig::parsed_key);
+    let keys = BackupKeys {
+        backup: own.map_err(io::Error::other)?,
+        recovery: ClusterKeys::open(&config.node.data_dir).ok().map(Arc::new),
+    };
+    io::copy(&mut keys.open(file)?, to).map(drop)
 }
 
 fn about(path: &Path) -> impl Fn(io::Error) -> io::Error {

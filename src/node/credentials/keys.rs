@@ -4,13 +4,14 @@
 //! rotation, which keeps the former keys for older backups. So the file is a set with one key a line, and sealed bytes
 //! name theirs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
 use parking_lot::{Mutex, MutexGuard};
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use sha2::{Digest, Sha256};
+use state::Data;
 use state::channel::connections::Sealed;
 
 /// The name of the file in the data directory.
@@ -62,6 +63,25 @@ impl ClusterKeys {
         let fix = "Delete the file: the node gets the key from the other members";
         let keys = keys.map_err(|error| io::Error::other(format!("{FILE}: {error}. {fix}")))?;
         Ok(Self { path, keys: Mutex::new(keys) })
+    }
+
+    /// Reads a recovery key, which is an exported file of keys.
+    pub fn of_export(path: &Path) -> io::Result<Self> {
+        let keys = parse(&std::fs::read_to_string(path)?)?;
+        if keys.is_empty() {
+            return Err(io::Error::other("it is empty"));
+        }
+        Ok(Self { path: path.into(), keys: Mutex::new(keys) })
+    }
+
+    /// The ids of this node's keys that a restore needs, and that no person has saved.
+    #[must_use]
+    pub fn unsaved(&self, data: &Data) -> BTreeSet<u64> {
+        let keys = self.lock();
+        let preferred = data.trust.sealing_key.filter(|id| keys.contains_key(id));
+        let current = preferred.or_else(|| keys.keys().next().copied());
+        let needed = super::all_sealed(data).map(|(_, sealed)| sealed.key).chain(current);
+        needed.filter(|id| keys.contains_key(id) && !data.trust.saved_keys.contains(id)).collect()
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, KeyBytes>> {
@@ -118,7 +138,7 @@ impl ClusterKeys {
     }
 
     /// Encrypts bytes, with the `preferred` key if this node has it. They open only with the same `context`.
-    pub(super) fn seal(
+    pub(crate) fn seal(
         &self,
         preferred: Option<u64>,
         context: &[u8],
@@ -135,7 +155,7 @@ impl ClusterKeys {
     }
 
     /// Decrypts bytes; `None` if this node lacks their key.
-    pub(super) fn unseal(&self, context: &[u8], sealed: &Sealed) -> Option<Vec<u8>> {
+    pub(crate) fn unseal(&self, context: &[u8], sealed: &Sealed) -> Option<Vec<u8>> {
         let key = *self.lock().get(&sealed.key)?;
         let (nonce, rest) = sealed.bytes.split_first_chunk()?;
         let (nonce, mut bytes) = (Nonce::assume_unique_for_key(*nonce), rest.to_vec());

@@ -28,6 +28,8 @@ pub struct BackupProgress {
     pub due_at: Option<u64>,
     /// The time and the reason of the newest failure since the process started.
     pub failure: Option<(u64, String)>,
+    /// True if the next schedule begins with a backup, because a person has changed it.
+    pub is_requested: bool,
 }
 
 impl Backups {

@@ -579,6 +579,19 @@ impl SnapshotTransfer for HistoryFolders {
     }
 }
 
+/// Decodes a snapshot in transfer form, and checks its chain. It holds only a few records at a time, so the returned state lacks
+/// its large maps. The state of release 0.1 is not returned.
+pub(crate) fn scan(from: &mut dyn Read) -> Result<Option<Box<Data>>, Halt> {
+    let header: StateHeader =
+        codec::decode_from(from).map_err(|error| saved::unreadable(&error))?;
+    let checked = history::scan(from).and_then(|chain| chain.ends_with(&header.chain));
+    checked.map_err(|error| Halt(error.to_string()))?;
+    Ok(match SavedState::read_with(from, |_, _| ())? {
+        SavedState::Former(_) => None,
+        SavedState::Current(data) => Some(data),
+    })
+}
+
 fn not_taken_in(error: impl std::fmt::Display) -> Halt {
     Halt(format!("cannot take a snapshot in: {error}"))
 }

@@ -15,6 +15,7 @@ use std::panic::resume_unwind;
 use cluster::Halt;
 use cluster::codec::{self, CodecError};
 use parking_lot::Mutex;
+use state::machine::chunks::StateChunk;
 use state::machine::versions::{FIRST, format_of};
 use state::order::OrderIndex;
 use state::{Data, State};
@@ -33,6 +34,14 @@ pub(super) enum SavedState {
 impl SavedState {
     /// Reads the state, which must be the last part of the stream.
     pub(super) fn read(from: &mut dyn Read) -> Result<Self, Halt> {
+        Self::read_with(from, Data::add)
+    }
+
+    /// Reads the state, and passes the pieces of its large maps to `add_chunk`.
+    pub(super) fn read_with(
+        from: &mut dyn Read,
+        add_chunk: fn(&mut Data, StateChunk),
+    ) -> Result<Self, Halt> {
         let mut format = [0];
         from.read_exact(&mut format).map_err(|error| unreadable(&error.into()))?;
         let mut whole = BufReader::with_capacity(BUFFER_BYTES, format.as_slice().chain(from));
@@ -49,7 +58,7 @@ impl SavedState {
             return Ok(Self::Current(first));
         }
         let data = Mutex::new(read()?);
-        let add = |chunk| data.lock().add(chunk);
+        let add = |chunk| add_chunk(&mut data.lock(), chunk);
         codec::decode_chunks(&mut whole, add).map_err(|e| unreadable(&e))?;
         Ok(Self::Current(data.into_inner()))
     }

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use marketplace::fake::{Fake, FakeRequest, reply_with};
+use serde_json::json;
 use testkit::{Cluster, Node, stockraft, until_true};
 
 use crate::support::command::{self, at};
@@ -240,4 +241,56 @@ async fn no_backup_is_made_of_stale_data_or_on_a_full_disk() {
     );
     let (done, said) = run("backup", &node.dir.join("by-hand"), node);
     assert!(done && said.contains("may lack committed changes"), "{said}");
+}
+
+// Old backups would keep the disk full, or retention would leave only the damaged one.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_filling_disk_is_announced_and_a_full_one_keeps_the_last_good_backup() {
+    let settings = "[backup]\nschedule = \"0 3 1 1 *\"\nto = \"kept\"\nkeep = 1\n";
+    let mut cluster = Cluster::start(1, |node| node.more = settings.into()).await;
+    let node = &mut cluster.nodes[0];
+    mugs::receive(node, "first", 7).await;
+    let sample = |days_ago: u64| {
+        let at_ms = base::clock::now_ms() - days_ago * state::limits::DAY_MS;
+        json!({ "at_ms": at_ms, "free_bytes": days_ago << 50 })
+    };
+    let samples = BTreeMap::from([(node.data_dir.clone(), [4, 3, 2, 1].map(sample))]);
+    fs::write(node.data_dir.join("disk-space.json"), json!(samples).to_string()).unwrap();
+    assert_eq!(back_up_now(node).await, None);
+    testkit::until("it warns", async || node.finding("disk_filling").await).await;
+
+    let kept = node.dir.join("kept");
+    let newest = backups(&kept).remove(0);
+    let bytes = fs::read(kept.join(&newest)).unwrap();
+    let [oldest, good] = [1, 2].map(|day| format!("node1-2020-01-0{day}T000000Z.stockraft"));
+    fs::write(kept.join(oldest), &bytes).unwrap();
+    fs::write(kept.join(&good), &bytes).unwrap();
+    fs::write(kept.join(&newest), &bytes[..bytes.len() - 20]).unwrap();
+    node.more.push_str("[ingest]\nmin_free_disk = \"1000TiB\"\n");
+    assert!(back_up_now(node).await.unwrap().contains("the disk has no room for it"));
+    assert_eq!(backups(&kept), [good, newest]);
+}
+
+// A missing permission would show only at night. A node that must not delete backups needs no permission for that.
+#[tokio::test(flavor = "multi_thread")]
+async fn saving_tries_the_bucket() {
+    let object = Arc::new(Mutex::new(Bytes::new()));
+    let bucket = Fake::start(move |asked: FakeRequest| {
+        let mut object = object.lock().unwrap();
+        std::future::ready(match asked.method.as_str() {
+            "PUT" => reply_with(200, std::mem::replace(&mut *object, asked.body)),
+            "GET" => reply_with(200, object.clone()),
+            _ => reply_with(403, Bytes::from("<Code>AccessDenied</Code>")),
+        })
+    })
+    .await;
+    let cluster = Cluster::start(1, |_| ()).await;
+    let line = format!(
+        "setting set backup to={}/b s3.region=eu s3.access_key_id=AKID s3.secret_access_key=of-the-bucket",
+        bucket.url
+    );
+    for (keep, code, words) in [("keep=2", 1, "AccessDenied"), ("keep=", 0, "saved")] {
+        command::run(at(&cluster.nodes[0], &line).args(["schedule=0 3 1 1 *", keep]))
+            .ends(code, words);
+    }
 }

@@ -13,6 +13,7 @@ mod kills;
 mod machine;
 mod one_server;
 mod power_loss;
+mod recovery_key;
 mod removed;
 mod rotation;
 mod snapshots;

@@ -1,32 +1,44 @@
-//! `/cluster/key`: the key that seals the credentials of channels. No backup has it.
+//! `/cluster/key`: the key that seals credentials and settings. No backup has it. Its export is the recovery key.
+
+use std::collections::BTreeSet;
 
 use axum::extract::State;
-use model::cluster::Confirmation;
+use model::cluster::{Confirmation, KeyExportQuery};
 use model::connect::ClusterKey;
 use state::Command;
 use state::machine::trust::TrustEvent;
 
-use crate::http::extract::Json;
+use crate::http::extract::{Json, Query};
 use crate::http::view::DONE;
 use crate::{AdminApi, Problem};
 
-/// Gives the cluster's key. Keep it apart from the backups: with both, the credentials of all channels can be read.
-#[utoipa::path(post, path = "/cluster/key/export", operation_id = "export_key", tag = "cluster",
+/// Gives the recovery key. Keep it apart from the backups: with both, the credentials of all channels can be read.
+#[utoipa::path(post, path = "/cluster/key/export", operation_id = "export_key", tag = "cluster", params(KeyExportQuery),
     responses((status = 200, body = ClusterKey), (status = 503, body = Problem)))]
-pub(super) async fn export(State(admin): State<AdminApi>) -> Result<Json<ClusterKey>, Problem> {
+pub(super) async fn export(
+    State(admin): State<AdminApi>,
+    Query(KeyExportQuery { keep_reminder }): Query<KeyExportQuery>,
+) -> Result<Json<ClusterKey>, Problem> {
     if admin.read().state().before_0_3() {
         return Err(Problem::not_begun(
             "a cluster has a key once it is founded, and all its nodes run release 0.3".into(),
         ));
     }
     admin.vault.prepare().await.map_err(Problem::not_begun)?;
-    let trust = admin.read().state().data().trust.clone();
-    if let Some(key) =
-        trust.sealing_key.filter(|key| trust.awaits_export && admin.vault.keys.has(*key))
-    {
-        admin.change(&Command::Trust(TrustEvent::Exported(key))).await?;
+    let ids = if keep_reminder { BTreeSet::new() } else { unsaved_ids(&admin) };
+    for id in ids {
+        admin.change(&Command::Trust(TrustEvent::Exported(id))).await?;
     }
     Ok(Json(ClusterKey { key: admin.vault.keys.export() }))
+}
+
+/// The keys that an export marks as saved.
+fn unsaved_ids(admin: &AdminApi) -> BTreeSet<u64> {
+    let (replica, keys) = (admin.read(), &admin.vault.keys);
+    let (state, trust) = (replica.state(), &replica.state().data().trust);
+    let mut ids = if state.before_0_5() { BTreeSet::new() } else { keys.unsaved(state.data()) };
+    ids.extend(trust.sealing_key.filter(|id| trust.awaits_export && keys.has(*id)));
+    ids
 }
 
 /// Adds the key of the cluster from which a backup was made, before or after its restore. The other members get it from

@@ -1,6 +1,7 @@
 //! The page `settings`: mail, chats, backups, outgoing webhooks and API tokens. `feeds` is the page of the feeds.
 
 mod feeds;
+mod recovery_key;
 
 use askama::Template;
 use jiff::civil::Time;
@@ -20,6 +21,8 @@ pub(super) const ROUTES: &[Route] = routes![
     action "settings/save" => save,
     action "settings/remove" => remove,
     action "settings/test" => test_endpoint,
+    page "settings/recovery-key" => recovery_key::download,
+    action "settings/recovery-key/saved" => recovery_key::confirm,
     page "settings/feeds" => feeds::page,
     action "settings/feeds/add" => feeds::add,
     action "settings/feeds/fetch" => feeds::fetch,
@@ -34,6 +37,7 @@ const SCHEDULES: [&str; 2] = ["schedule", "digest"];
 struct SettingsPage<'a> {
     visit: &'a Visit,
     all: Vec<SettingDetails>,
+    has_unsaved_key: bool,
 }
 
 /// A secret that is shown once.
@@ -105,7 +109,8 @@ pub(super) async fn lacks_backups(visit: &Visit) -> Result<bool, Rejection> {
 
 async fn page(visit: &Visit) -> Outcome {
     let all = if visit.is_admin() { all(visit).await? } else { Vec::new() };
-    reply::page("Settings", &SettingsPage { visit, all })
+    let has_unsaved_key = visit.fetch(calls::backup_status()).await?.recovery_key_unsaved;
+    reply::page("Settings", &SettingsPage { visit, all, has_unsaved_key })
 }
 
 #[derive(Deserialize)]

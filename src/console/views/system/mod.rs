@@ -13,7 +13,7 @@ use base::clock::{now_ms, parse_rfc3339, rfc3339};
 use client::calls;
 use model::attention::AttentionItem;
 use model::channels::{BreakerStatus, ChannelDetails};
-use model::cluster::{BackupStatus, ClusterStatus, NodeHealth, NodeRole};
+use model::cluster::{BackupQuery, BackupStatus, ClusterStatus, NodeHealth, NodeRole};
 use model::joining::NewInvitation;
 use model::page::{ListPage, Paging};
 use model::queue::TopicDetails;
@@ -223,5 +223,10 @@ async fn invite(visit: &Visit) -> Outcome {
 
 async fn backup(visit: &Visit) -> Outcome {
     let time: String = rfc3339(now_ms()).chars().take(19).filter(|c| *c != ':').collect();
-    visit.download(calls::backup(), &format!("{time}Z.stockraft")).await
+    visit
+        .download(
+            calls::backup().query(&BackupQuery { compress: true }),
+            &format!("{time}Z.stockraft"),
+        )
+        .await
 }

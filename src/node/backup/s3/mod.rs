@@ -103,6 +103,25 @@ impl S3Bucket {
         Ok(())
     }
 
+    /// Writes, reads and deletes a small object. Only retention needs the permissions to list and to delete.
+    pub(super) async fn try_out(
+        &self,
+        name: &'static str,
+        has_retention: bool,
+    ) -> Result<(), String> {
+        let content = Bytes::from(name);
+        self.send("PUT", name, "", content.clone()).await?;
+        if self.read(name, 0).await?.body != content {
+            return Err("the bucket's copy of a test file differs".into());
+        }
+        let deleted = self.delete(name).await;
+        if has_retention {
+            deleted?;
+            self.backups().await?;
+        }
+        Ok(())
+    }
+
     async fn upload(&self, name: &str, id: &str, file: &File, length: u64) -> Result<(), String> {
         let mut parts = Vec::new();
         for (number, from) in (1_u32..).zip((0..length).step_by(part_len())) {

@@ -261,13 +261,7 @@ impl History {
     /// Imports what [`export`](Self::export) wrote, and makes it durable.
     pub fn import(&self, from: &mut dyn Read) -> Result<ChainCheck, HistoryError> {
         let (mut batch, mut chain) = (WriteBatch::default(), ChainCheck::default());
-        loop {
-            let mut one = (&mut *from).take(RECORD_BYTES_MAX);
-            let Some((key, value)) = codec::decode_from::<Framed>(&mut one)? else { break };
-            if !is_key(&key) {
-                let reason = "a record that is none of a history's";
-                return Err(std::io::Error::new(std::io::ErrorKind::InvalidData, reason).into());
-            }
+        while let Some((key, value)) = next_record(from)? {
             chain.add(&key, &value);
             batch.insert(key, value);
             if batch.len() >= IMPORT_BATCH {
@@ -277,6 +271,24 @@ impl History {
         self.write(batch)?;
         self.make_durable().map(|()| chain)
     }
+}
+
+/// Follows the chain through an exported history, and stores nothing.
+pub(super) fn scan(from: &mut dyn Read) -> Result<ChainCheck, HistoryError> {
+    let mut chain = ChainCheck::default();
+    while let Some((key, value)) = next_record(from)? {
+        chain.add(&key, &value);
+    }
+    Ok(chain)
+}
+
+fn next_record(from: &mut dyn Read) -> Result<Framed, HistoryError> {
+    let record: Framed = codec::decode_from(&mut from.take(RECORD_BYTES_MAX))?;
+    if record.as_ref().is_some_and(|(key, _)| !is_key(key)) {
+        let reason = "a record that is none of a history's";
+        return Err(std::io::Error::new(std::io::ErrorKind::InvalidData, reason).into());
+    }
+    Ok(record)
 }
 
 /// Adds an entry's movements to a batch, and to the chain.
