@@ -217,6 +217,7 @@ operations! {
     POST "/v1/imports/kits" import_kits() => Imported;
     POST "/v1/imports/layout" read_layout() => FileLayout;
     POST "/v1/imports/listings" import_listings() => Imported;
+    POST "/v1/imports/products" import_products() => Imported;
     POST "/v1/imports/receipt" import_receipt() => Imported;
     POST "/v1/imports/skus" import_skus() => Imported;
     POST "/v1/imports/stock" import_stock() => Imported;

@@ -135,6 +135,12 @@ pub struct Preview {
     /// Some of the listings that get another quantity.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub listings: Vec<ListingEffect>,
+    /// The first details of products that change, by SKU.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fields: Vec<FieldDifference>,
+    /// The number of further details that change.
+    #[serde(default)]
+    pub more_fields: u64,
     /// For policies and very many SKUs: the SKUs that were examined.
     pub sample: Option<u64>,
     /// Set if an ERP's quantity will replace this change.
@@ -178,6 +184,18 @@ pub struct LevelDifference {
     pub counted: Option<i64>,
 }
 
+/// A detail of a product, before and after a change.
+#[derive(Clone, Deserialize, Serialize, ToSchema)]
+pub struct FieldDifference {
+    pub sku: String,
+    /// The name of the SKU's product.
+    pub name: Option<String>,
+    /// The heading of its column in a product sheet.
+    pub field: String,
+    pub old_value: Option<String>,
+    pub new_value: Option<String>,
+}
+
 /// The quantity that a listing is to show, before and after a change.
 #[derive(Clone, Deserialize, Serialize, ToSchema)]
 pub struct ListingEffect {
@@ -193,7 +211,7 @@ pub struct ListingEffect {
 #[derive(Deserialize, Serialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct LayoutQuery {
-    /// `stock`, `receipt`, `listings`, `skus` or `kits`.
+    /// `stock`, `receipt`, `listings`, `skus`, `kits` or `products`.
     #[param(value_type = String)]
     pub kind: OpenEnum<LayoutKind>,
 }
@@ -419,6 +437,7 @@ named_enum! { ReceiptUnits { Arrived = "arrived", Expected = "expected" } }
 named_enum! {
     LayoutKind {
         Stock = "stock", Receipt = "receipt", Listings = "listings", Skus = "skus", Kits = "kits",
+        Products = "products",
     }
 }
 named_enum! {

@@ -38,6 +38,9 @@ pub(crate) enum Field {
     Picture,
     LowAt,
     Cost,
+    Discontinued,
+    /// The fingerprints of a product's details at the time of our own export.
+    DetailsAsExported,
     Kit,
     Component,
 }
@@ -71,6 +74,8 @@ impl Field {
             Self::Picture => "picture",
             Self::LowAt => "reorder_point",
             Self::Cost => "cost",
+            Self::Discontinued => "discontinued",
+            Self::DetailsAsExported => "details_as_exported",
             Self::Kit => "kit",
             Self::Component => "component",
         }
@@ -142,6 +147,8 @@ impl Field {
                 &[&["reorderpoint"], &["lowat reorderlevel minimumstock lowstockamount"]]
             }
             Self::Cost => &[&["cost"], &["unitcost costperitem costprice costofgoods"]],
+            Self::Discontinued => &[&["discontinued"]],
+            Self::DetailsAsExported => &[&["detailsasexported"]],
             Self::Kit => &[&["kit"], &["kitsku bundle bundlesku set pack packsku"]],
             Self::Component => &[&["component"], &["componentsku part"], &["sku"]],
             Self::AsExported => &[&["asexported"]],
@@ -224,6 +231,8 @@ pub(crate) struct Columns {
     found: BTreeMap<Field, Vec<usize>>,
     /// The fields whose columns a person has named.
     named: Vec<Field>,
+    /// The columns that another pass over the file reads.
+    read_elsewhere: Vec<usize>,
     pub(crate) shop: Option<&'static Shop>,
 }
 
@@ -266,7 +275,8 @@ impl Columns {
             );
         }
         found.retain(|_, columns| !columns.is_empty());
-        Self { line, names, keys, found, named: requested.named.keys().copied().collect(), shop }
+        let named = requested.named.keys().copied().collect();
+        Self { line, names, keys, found, named, read_elsewhere: Vec::new(), shop }
     }
 
     /// Returns true if it has a column of SKUs and another known one.
@@ -306,8 +316,13 @@ impl Columns {
         self.found.insert(field, columns);
     }
 
+    /// Notes that another pass reads some fields, so that their columns are not reported as unused.
+    pub(crate) fn read_elsewhere(&mut self, fields: &[Field]) {
+        self.read_elsewhere = fields.iter().filter_map(|field| self.of(*field)).collect();
+    }
+
     pub(crate) fn is_used(&self, column: usize) -> bool {
-        self.found.values().flatten().any(|candidate| *candidate == column)
+        self.found.values().flatten().chain(&self.read_elsewhere).any(|used| *used == column)
     }
 
     fn heading(&self, column: usize) -> String {

@@ -2,7 +2,7 @@
 
 use crate::columns::Field;
 use crate::table::Table;
-use crate::{Document, FileOptions, LineError, listings, receipt, skus, stock};
+use crate::{Document, FileOptions, LineError, listings, products, receipt, skus, stock};
 
 /// Rows and columns of a layout, and the characters of a cell.
 const ROWS_MAX: usize = 3;
@@ -22,6 +22,8 @@ pub enum FileKind {
     Skus,
     /// Components of kits.
     Kits,
+    /// Stock, details of SKUs, or both.
+    Products,
 }
 
 /// The beginning of a table.
@@ -58,12 +60,15 @@ pub fn read(
         FileKind::Listings => &listings::FIELDS,
         FileKind::Skus => &skus::FIELDS,
         FileKind::Kits => &skus::KIT_FIELDS,
+        FileKind::Products => &products::FIELDS,
     };
     let table = Table::find(document, options, all)?;
     let columns = &table.columns;
     let fields = match kind {
-        FileKind::Stock if columns.has(Field::Kind) => &stock::MOVEMENT_FIELDS,
-        FileKind::Stock => all.split_inclusive(|field| *field == Field::Kind).next().unwrap_or(all),
+        FileKind::Stock | FileKind::Products if columns.has(Field::Kind) => &stock::MOVEMENT_FIELDS,
+        FileKind::Stock | FileKind::Products => {
+            all.split_inclusive(|field| *field == Field::Kind).next().unwrap_or(all)
+        }
         _ => all,
     };
     let headings: Vec<String> = columns.names.iter().take(COLUMNS_MAX).cloned().collect();

@@ -9,6 +9,7 @@
 //! | `columns`, `shops` | the usual names of columns; the exports of shops |
 //! | `number`, `time`, `name` | cells: quantities, times, and SKUs or ids |
 //! | `stock`, `receipt`, `listings`, `skus`, `items` | the rows of each kind of file |
+//! | `products` | the product sheet, which has stock, details of SKUs, or both |
 //! | `exported`, `wide` | the original quantities in our own export; a column for each location |
 //! | `list`, `layout` | lists that were typed or scanned; the beginning of a file, to choose its columns |
 #![forbid(unsafe_code)]
@@ -22,6 +23,7 @@ pub mod list;
 pub mod listings;
 pub mod name;
 mod number;
+pub mod products;
 pub mod receipt;
 mod shops;
 pub mod skus;
@@ -77,6 +79,8 @@ pub struct FileOptions<'a> {
     pub is_sku: Option<&'a dyn Fn(&str) -> bool>,
     /// Returns true for a name of a known location, which may be the heading of its units.
     pub is_location: Option<&'a dyn Fn(&str) -> bool>,
+    /// True if [`products::read`] reads the other columns of a file of stock.
+    pub is_product_sheet: bool,
 }
 
 /// An error in a file, and what to do about it.
@@ -126,7 +130,8 @@ pub struct Reading {
     pub shop: Option<&'static str>,
     /// Rows that were left out, by reason.
     left_out: BTreeMap<&'static str, LeftOut>,
-    assumed: Vec<String>,
+    /// Notes on how the file was understood.
+    pub assumed: Vec<String>,
 }
 
 #[derive(Debug, Default)]

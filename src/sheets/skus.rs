@@ -5,12 +5,16 @@ use types::limits::{KIT_UNITS_MAX, QUANTITY_MAX};
 use types::text::trimmed;
 
 use crate::columns::Field::{
-    self, Barcode, Component, Cost, Kit, LowAt, Name, Picture, Quantity, Sku,
+    self, Barcode, Component, Cost, DetailsAsExported, Discontinued, Kit, LowAt, Name, Picture,
+    Quantity, Sku,
 };
+use crate::columns::{is_among, key};
 use crate::table::Table;
-use crate::{Document, FileOptions, LineError, Reading, name};
+use crate::{Document, FileOptions, LineError, Reading, name, quoted};
 
-pub(crate) const FIELDS: [Field; 6] = [Sku, Name, Barcode, Picture, LowAt, Cost];
+pub(crate) const FIELDS: [Field; 8] =
+    [Sku, Name, Barcode, Picture, LowAt, Cost, Discontinued, DetailsAsExported];
+pub(crate) const DETAILS: [Field; 6] = [Name, Barcode, Picture, LowAt, Cost, Discontinued];
 pub(crate) const KIT_FIELDS: [Field; 3] = [Kit, Component, Quantity];
 
 /// The texts of a SKU.
@@ -26,6 +30,23 @@ pub struct DescriptionRow {
     pub low_at: Option<i64>,
     /// Its unit cost, in ten-thousandths.
     pub cost: Option<i64>,
+    /// True if it is never reordered.
+    pub is_discontinued: Option<bool>,
+    /// The meaning of its name.
+    pub name_role: NameRole,
+    /// The cell `details_as_exported` of our own export.
+    pub as_exported: Option<String>,
+}
+
+/// The reason why a file has names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NameRole {
+    /// A person chose the column, or it is that of our own export.
+    Chosen,
+    /// The heading says so, or the file has only texts.
+    Found,
+    /// They only help to read the file, such as the titles in a shop's export or in a list of costs.
+    Label,
 }
 
 /// A component of a kit.
@@ -47,20 +68,48 @@ pub fn read(
     reading: &mut Reading,
 ) -> Result<Vec<DescriptionRow>, LineError> {
     let mut table = Table::open(document, options, &FIELDS, reading)?;
-    let columns = &mut table.columns;
-    if !columns.has(Sku)
-        || ![Name, Barcode, Picture, LowAt, Cost].into_iter().any(|field| columns.has(field))
-    {
+    let columns = &table.columns;
+    if !columns.has(Sku) || !DETAILS.into_iter().any(|field| columns.has(field)) {
         let reason =
             "the header needs sku, and one of name, barcode, picture, reorder_point and cost";
         return Err(columns.lacking(reason, "sku=Item,name=Text"));
     }
+    let rows = descriptions(&mut table, false, reading)?;
+    table.columns.record_unused("", reading);
+    Ok(rows)
+}
+
+/// Reads yes as 1, and no as 0.
+fn yes_or_no(cell: &str) -> Result<i64, String> {
+    match key(cell).as_str() {
+        word if is_among(word, "yes y true 1 x") => Ok(1),
+        word if is_among(word, "no n false 0") => Ok(0),
+        _ => Err(format!("discontinued: {} is neither yes nor no", quoted(cell))),
+    }
+}
+
+/// Reads the rows of a table that has details. With `has_stock`, it has quantities too.
+pub(crate) fn descriptions(
+    table: &mut Table<'_>,
+    has_stock: bool,
+    reading: &mut Reading,
+) -> Result<Vec<DescriptionRow>, LineError> {
+    let columns = &mut table.columns;
     columns.settle(&FIELDS, reading)?;
-    columns.record_unused("", reading);
+    let has_numbers = has_stock || columns.has(Cost) || columns.has(LowAt);
+    let name_role = if columns.is_named(Name) || columns.has(DetailsAsExported) {
+        NameRole::Chosen
+    } else if columns.shop.is_some() || has_numbers && columns.of(Name) != columns.keyed("name") {
+        NameRole::Label
+    } else {
+        NameRole::Found
+    };
     // A number that nobody asked for does not stop an import of texts.
     let has_texts = [Name, Barcode, Picture].into_iter().any(|field| columns.has(field));
-    let needed: Vec<Field> =
-        [LowAt, Cost].into_iter().filter(|field| !has_texts || columns.is_named(*field)).collect();
+    let needed: Vec<Field> = [LowAt, Cost, Discontinued]
+        .into_iter()
+        .filter(|field| !has_texts || columns.is_named(*field))
+        .collect();
     let (numbers, mut rows) = (table.numbers(&[LowAt], reading), Vec::new());
     table.rows(reading, |row, reading| {
         let Some(sku) = row.sku()? else {
@@ -87,7 +136,18 @@ pub fn read(
             _ => Err(format!("reorder_point: between 0 and {QUANTITY_MAX}")),
         })?;
         let cost = number(Cost, &|cell| crate::number::money("cost", cell))?;
-        rows.push(DescriptionRow { line: row.line, sku, description, low_at, cost });
+        let is_discontinued = number(Discontinued, &yes_or_no)?.map(|answer| answer == 1);
+        let as_exported = row.text(DetailsAsExported).map(String::from);
+        rows.push(DescriptionRow {
+            line: row.line,
+            sku,
+            description,
+            low_at,
+            cost,
+            is_discontinued,
+            name_role,
+            as_exported,
+        });
         Ok(())
     })?;
     Ok(rows)

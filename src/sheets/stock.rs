@@ -12,10 +12,10 @@ use crate::number::Numbers;
 use crate::shops::{NEW_COUNT, ODOO};
 use crate::table::{Row, Table};
 use crate::time::Times;
-use crate::{Document, FileOptions, Hint, LineError, Reading, quoted, wide};
+use crate::{Document, FileOptions, Hint, LineError, Reading, products, quoted, skus, wide};
 
 /// The columns of an export of levels.
-pub const LEVEL_COLUMNS: [&str; 9] = [
+pub const LEVEL_COLUMNS: [&str; 15] = [
     "sku",
     "location",
     "on_hand",
@@ -25,6 +25,12 @@ pub const LEVEL_COLUMNS: [&str; 9] = [
     "incoming",
     "available",
     "as_exported",
+    "name",
+    "barcode",
+    "cost",
+    "reorder_point",
+    "discontinued",
+    "details_as_exported",
 ];
 pub(crate) const MOVEMENT_FIELDS: [Field; 10] = [
     Field::Id,
@@ -57,7 +63,7 @@ pub(crate) const FIELDS: [Field; 15] = [
     OccurredAt,
 ];
 /// Further columns of exports, as keys.
-const EXPORTED: &str = "committed reserved escrowed incoming available index time delivery kit onhand hash bookedby asexported";
+pub(crate) const EXPORTED: &str = "committed reserved escrowed incoming available index time delivery kit onhand hash bookedby asexported detailsasexported";
 /// Headings of a file of goods that arrive.
 const OF_RECEIPT: &str = "ordered qtyordered orderedqty received qtyreceived receivedqty arrived po ponumber purchaseorder";
 /// The words with which a row of sums begins.
@@ -125,10 +131,15 @@ pub fn read(
     options: FileOptions<'_>,
     reading: &mut Reading,
 ) -> Result<StockRows, LineError> {
-    let mut table = Table::open(document, options, &FIELDS, reading)?;
+    let fields: &'static [Field] =
+        if options.is_product_sheet { &products::FIELDS } else { &FIELDS };
+    let mut table = Table::open(document, options, fields, reading)?;
+    if products::has_details(&table.columns) {
+        table.columns.read_elsewhere(&skus::DETAILS);
+    }
     let columns = &table.columns;
     let has_level = columns.has(OnHand) || columns.has(Available);
-    if columns.has(Field::Kind) && columns.shop.is_none() && (columns.has(Quantity) || !has_level) {
+    if has_movements(columns) {
         if !columns.has(Sku) || !columns.has(Quantity) {
             let reason = "movements need the columns kind, sku and quantity";
             return Err(columns.lacking(reason, "sku=Item,quantity=Units"));
@@ -165,6 +176,11 @@ pub fn read(
     table.columns.settle(&fields, reading)?;
     table.columns.record_unused(EXPORTED, reading);
     levels(&table, quantity, options, reading).map(StockRows::Levels)
+}
+
+pub(crate) fn has_movements(columns: &Columns) -> bool {
+    let has_level = columns.has(OnHand) || columns.has(Available);
+    columns.has(Field::Kind) && columns.shop.is_none() && (columns.has(Quantity) || !has_level)
 }
 
 fn looks_like_receipt(columns: &Columns) -> bool {

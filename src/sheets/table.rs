@@ -370,6 +370,9 @@ impl<'a> Table<'a> {
                 Ok(number.as_f64().map(decimal).unwrap_or_default())
             }
             Some(Value::Number(number)) => Ok(number.to_string()),
+            Some(Value::Bool(value)) if self.columns.of(Field::Discontinued) == Some(n) => {
+                Ok(value.to_string())
+            }
             Some(other) if !other.is_null() && self.columns.is_used(n) => {
                 Err(format!("{name}: neither a text nor a number"))
             }

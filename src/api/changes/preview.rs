@@ -13,11 +13,14 @@ use state::{Command, Data, Id, Reply, Stamp, State};
 
 use super::rejection;
 use crate::http::view::{count, nearest};
+use crate::imports::details;
 use crate::stock::location_kinds::master_warning;
 use crate::{AdminApi, Problem};
 use base::clock::now_ms;
 use base::text::counted;
-use model::changes::{ChannelEffect, LevelDifference, ListingEffect, NewName, Preview};
+use model::changes::{
+    ChannelEffect, FieldDifference, LevelDifference, ListingEffect, NewName, Preview,
+};
 use node::replica::history::History;
 
 /// New names, and differences, that a preview lists.
@@ -112,6 +115,7 @@ impl Rehearsal {
             sums.numbered += u64::from((was.low_at, was.cost) != (is.low_at, is.cost));
             sums.composed +=
                 u64::from(self.before.kits.components(sku) != self.data().kits.components(sku));
+            sums.add_fields(&self.before, self.data(), sku);
             sums.add_levels(&self.before, self.data(), sku);
             sums.add_listings(&self.before, self.data(), sku);
         }
@@ -163,6 +167,9 @@ struct Sums {
     described: u64,
     composed: u64,
     numbered: u64,
+    /// The SKUs that are discontinued, or no longer.
+    discontinued: u64,
+    continued: u64,
     /// The effect on each channel, and its listings that were on sale.
     channels: BTreeMap<String, (ChannelEffect, u64)>,
 }
@@ -188,6 +195,30 @@ pub(super) const fn is_many(some: u64, all: u64) -> bool {
 }
 
 impl Sums {
+    fn add_fields(&mut self, before: &Data, after: &Data, sku: &str) {
+        let (was, is) = (details::current(before, sku), details::current(after, sku));
+        if was == is {
+            return;
+        }
+        self.discontinued += u64::from(is.is_discontinued > was.is_discontinued);
+        self.continued += u64::from(is.is_discontinued < was.is_discontinued);
+        let all = details::FIELDS.into_iter().zip(details::cells(&was)).zip(details::cells(&is));
+        for ((field, old_value), new_value) in all.filter(|((_, old), new)| old != new) {
+            if self.preview.fields.len() < self.differences {
+                let (sku, name, field) = (sku.into(), was.description.name.clone(), field.into());
+                self.preview.fields.push(FieldDifference {
+                    sku,
+                    name,
+                    field,
+                    old_value,
+                    new_value,
+                });
+            } else {
+                self.preview.more_fields += 1;
+            }
+        }
+    }
+
     fn add_levels(&mut self, before: &Data, after: &Data, sku: &str) {
         let preview = &mut self.preview;
         if before.stock.get(sku).is_none() {
@@ -263,6 +294,8 @@ impl Sums {
             described,
             composed,
             numbered,
+            discontinued,
+            continued,
             channels,
             ..
         } = self;
@@ -305,9 +338,14 @@ impl Sums {
         let others = [
             (committed != 0).then(|| format!("{committed:+} committed")),
             (incoming != 0).then(|| format!("{incoming:+} incoming")),
-            (described > 0).then(|| format!("{} with other texts", counted(described, "SKU"))),
+            (described > 0).then(|| {
+                format!("{} with a new name, barcode or picture", counted(described, "SKU"))
+            }),
             (numbered > 0)
                 .then(|| format!("{} with a new cost or reorder point", counted(numbered, "SKU"))),
+            (discontinued > 0).then(|| format!("{} discontinued", counted(discontinued, "SKU"))),
+            (continued > 0)
+                .then(|| format!("{} no longer discontinued", counted(continued, "SKU"))),
             (composed > 0)
                 .then(|| format!("{} with other components", counted(composed, "bundle"))),
         ];
@@ -315,7 +353,7 @@ impl Sums {
     }
 }
 
-fn summary(preview: &Preview, others: [Option<String>; 5]) -> String {
+fn summary(preview: &Preview, others: impl IntoIterator<Item = Option<String>>) -> String {
     let levels = |levels: u64, way: &str, units: i64| {
         (levels > 0)
             .then(|| format!("{} {way} {}", counted(units, "unit"), counted(levels, "stock level")))

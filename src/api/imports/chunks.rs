@@ -75,6 +75,8 @@ pub(crate) struct Plan {
     pub(super) is_of_state: bool,
     /// The lines that a person has edited in this cluster's export, in ascending order.
     pub(super) edited: Vec<u64>,
+    /// The details of SKUs that are set after its rows.
+    pub(super) details: Vec<Lined<SkuRow>>,
 }
 
 impl Plan {
@@ -88,10 +90,15 @@ impl Plan {
             terms: PurchaseTerms::default(),
             is_of_state: false,
             edited: Vec::new(),
+            details: Vec::new(),
         }
     }
 
     pub(super) const fn len(&self) -> usize {
+        self.len_before_details() + self.details.len()
+    }
+
+    const fn len_before_details(&self) -> usize {
         match &self.rows {
             PlannedRows::Levels { rows, .. } => rows.len(),
             PlannedRows::Movements(rows) => rows.len(),
@@ -190,8 +197,14 @@ impl Chunks {
         if first >= plan.len() {
             return Ok(None);
         }
-        let (range, mut refused) = (first..plan.len().min(first + CHUNK_ROWS), Vec::new());
+        let end = plan.len_before_details();
+        let (range, mut refused) = (first..end.min(first + CHUNK_ROWS), Vec::new());
         let (rows, lines) = match &plan.rows {
+            _ if first >= end => {
+                let rest = plan.details.get(first - end..).unwrap_or_default();
+                let (rows, lines) = fitting(rest.get(..CHUNK_ROWS).unwrap_or(rest));
+                (ChangeRows::Skus(rows), lines)
+            }
             PlannedRows::Levels { rows, is_available, id } => {
                 let read = self.read_history(data, rows, *is_available, history, index);
                 read.map_err(|error| Problem::internal(error.to_string()))?;

@@ -7,6 +7,7 @@
 //! | `list` | lists that were typed or scanned |
 //! | `names` | the ledger's SKUs and locations for the names in a file |
 //! | `stock`, `receipt`, `listings`, `skus` | the plan for each kind of file: its checked rows |
+//! | `products`, `details` | the plan for a file of both stock and SKUs; the edited details of its products |
 //! | `edits`, `outdated` | the edited rows of our own export; rows of other files that recent movements have overtaken |
 //! | `incoming` | purchase orders and transfers that are on their way |
 //! | `links` | the plan for links to listings of a catalogue |
@@ -14,6 +15,7 @@
 //! | `run` | previews a plan, and carries it out |
 
 mod chunks;
+pub(crate) mod details;
 pub(crate) mod edits;
 mod incoming;
 mod links;
@@ -21,6 +23,7 @@ mod list;
 mod listings;
 pub(crate) mod names;
 mod outdated;
+mod products;
 mod receipt;
 pub(crate) mod run;
 mod skus;
@@ -56,7 +59,7 @@ pub use upload::{FILE_BYTES_MAX, WORKBOOK_COMMAND};
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: receipt, receipts, incoming::list, list::look_up;
     Stock: layout, stock, receive, incoming::arrived;
-    Write: skus, kits, link, listings;
+    Write: products, skus, kits, link, listings;
 };
 
 /// Imports levels or movements.
@@ -83,6 +86,33 @@ pub(super) async fn stock(
     let plan = move |data: &state::Data| {
         let file = if options.list { list::as_table(data, file, "on_hand", None)? } else { file };
         stock::plan(data, &file, &location_query, &options, None)
+    };
+    import.run(plan).await.map(Json)
+}
+
+/// Imports a product sheet: `sku` with any columns of a file of stock and of a file of SKUs, as one change.
+///
+/// Empty cells, and cells of an export that were not edited, change nothing.
+#[utoipa::path(post, path = "/v1/imports/products", operation_id = "import_products", tag = "changes",
+    params(ImportQuery, FileQuery, LocationQuery, StockImportQuery),
+    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+    responses((status = 200, body = Imported),
+        (status = 409, description = "The ledger refuses a row, and nothing was changed", body = Problem),
+        (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
+pub(super) async fn products(
+    State(admin): State<AdminApi>,
+    Query(query): Query<ImportQuery>,
+    Query(file): Query<FileQuery>,
+    Query(location_query): Query<LocationQuery>,
+    Query(options): Query<StockImportQuery>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Json<Imported>, Problem> {
+    let import = Import::new(&admin, query, changes::token(&headers)?).await?;
+    let file = import.receive(body, file).await?;
+    let plan = move |data: &state::Data| {
+        let file = if options.list { list::as_table(data, file, "on_hand", None)? } else { file };
+        products::plan(data, file, &location_query, &options)
     };
     import.run(plan).await.map(Json)
 }

@@ -1,16 +1,16 @@
 //! The plans for a file with the texts of SKUs, and for one with the components of kits.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use sheets::Reading;
-use sheets::skus::{ComponentRow, DescriptionRow};
+use sheets::skus::{ComponentRow, DescriptionRow, NameRole};
 use state::Data;
 use state::changes::{ChangeKind, SkuRow};
 use state::limits::KIT_DEPTH_MAX;
 
 use super::chunks::{Lined, Plan, PlannedRows};
-use super::names;
 use super::upload::Upload;
+use super::{details, names};
 use crate::Problem;
 use crate::http::view::nearest;
 
@@ -38,19 +38,19 @@ impl SkuRows {
         reading: &mut Reading,
     ) -> Result<(), String> {
         let sku = names::sku(data, &row.sku, reading)?;
+        let DescriptionRow { description, low_at, cost, is_discontinued, .. } = row;
+        let mut new = SkuRow { description, low_at, cost, is_discontinued, ..SkuRow::default() };
+        if let Some(as_exported) = &row.as_exported {
+            details::remove_exported(data, &mut new, &row.sku, as_exported);
+        }
         let Some(lined) = self.of(sku, row.line) else { return Ok(()) };
-        let DescriptionRow { description, low_at, cost, .. } = row;
-        let new =
-            SkuRow { sku: lined.row.sku.clone(), description, low_at, cost, ..SkuRow::default() };
-        if lined.line == row.line {
-            lined.row = new;
-        } else if reading.shop.is_some() || lined.row == new {
+        if lined.line != row.line && reading.shop.is_some() {
             // A shop names a SKU with each of its listings.
             reading.leave_out(row.line, "that repeat a SKU");
-        } else {
-            return Err(format!("this SKU has other texts in line {}", lined.line));
+            return Ok(());
         }
-        Ok(())
+        details::merge(&mut lined.row, new)
+            .map_err(|field| format!("this SKU has another {field} in line {}", lined.line))
     }
 
     fn compose(
@@ -98,19 +98,56 @@ fn plan(
     Ok(Plan { reading, digest: file.digest(&plan.kind()), ..plan })
 }
 
-pub(super) fn texts(data: &Data, file: &Upload) -> Result<Plan, Problem> {
-    let keeps_numbers = data.versions.in_use() >= state::machine::versions::needed_for(4);
-    let (mut reading, mut skus) = (Reading::default(), SkuRows::default());
-    let rows = sheets::skus::read(file.document(), file.options(), &mut reading);
-    for mut row in rows.map_err(|error| file.rejection(&error))? {
-        if !keeps_numbers && row.low_at.take().or(row.cost.take()).is_some() {
+/// The names that a file gives to several SKUs, such as the title of a product with variants.
+fn shared_names(rows: &[DescriptionRow]) -> HashSet<String> {
+    let mut first: HashMap<&String, &String> = HashMap::new();
+    let shared = rows.iter().filter_map(|row| {
+        let name = row.description.name.as_ref()?;
+        (**first.entry(name).or_insert(&row.sku) != row.sku).then(|| name.clone())
+    });
+    shared.collect()
+}
+
+/// One checked row for each SKU of a file.
+pub(super) fn described(
+    data: &Data,
+    rows: Vec<DescriptionRow>,
+    reading: &mut Reading,
+) -> Vec<Lined<SkuRow>> {
+    let lacks = |format| data.versions.in_use() < state::machine::versions::needed_for(format);
+    let (shared, mut skus) = (shared_names(&rows), SkuRows::default());
+    for mut row in rows {
+        if lacks(4) && row.low_at.take().or(row.cost.take()).is_some() {
             reading.assume("costs and reorder points are left out until all nodes run 0.4".into());
         }
+        if lacks(5) && row.is_discontinued.take() == Some(true) {
+            reading.assume("no SKU is discontinued until all nodes run 0.5".into());
+        }
+        let name = &mut row.description.name;
+        let is_label = match row.name_role {
+            NameRole::Chosen => false,
+            NameRole::Found => name.as_ref().is_some_and(|name| shared.contains(name)),
+            NameRole::Label => true,
+        };
+        if is_label
+            && let Some(own) = data.description(data.sku_named(&row.sku)).name
+            && name.take().is_some_and(|name| name != own)
+        {
+            reading.assume(
+                "its titles do not replace existing names. To rename products, choose the column for name".into(),
+            );
+        }
         let line = row.line;
-        skus.describe(data, row, &mut reading)
-            .unwrap_or_else(|reason| reading.add_error(line, reason));
+        skus.describe(data, row, reading).unwrap_or_else(|reason| reading.add_error(line, reason));
     }
-    plan(file, reading, skus.rows.len(), PlannedRows::Skus(ChangeKind::Skus, skus.rows))
+    skus.rows
+}
+
+pub(super) fn texts(data: &Data, file: &Upload) -> Result<Plan, Problem> {
+    let mut reading = Reading::default();
+    let rows = sheets::skus::read(file.document(), file.options(), &mut reading);
+    let rows = described(data, rows.map_err(|error| file.rejection(&error))?, &mut reading);
+    plan(file, reading, rows.len(), PlannedRows::Skus(ChangeKind::Skus, rows))
 }
 
 pub(super) fn kits(data: &Data, file: &Upload) -> Result<Plan, Problem> {

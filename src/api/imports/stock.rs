@@ -72,13 +72,7 @@ pub(crate) fn plan(
         FileOptions { is_sku: Some(&is_sku), is_location: Some(&is_location), ..file.options() };
     let rows = sheets::stock::read(file.document(), form, &mut reading);
     let rows = rows.map_err(|error| file.rejection(&error))?;
-    let times = Times::new(file.options().time_zone);
-    let counted_at = options
-        .counted_at
-        .as_deref()
-        .map(|text| times.read("counted_at", text, &mut reading).and_then(checked_time));
-    let counted_at =
-        counted_at.transpose().map_err(|reason| Problem::unprocessable("invalid", reason))?;
+    let counted_at = stated_time(file, options, &mut reading)?;
     let id = file_id(file.bytes());
     let mut edited = Vec::new();
     let rows = match rows {
@@ -118,7 +112,8 @@ pub(crate) fn plan(
         reading.hints.extend(feed.is_none().then_some(Hint::SkipBad));
         file.check(&mut reading, plan.len(), if feed.is_some() { "" } else { "; correct them" })?;
     }
-    if plan.len() == 0 && reading.bad == 0 && (feed.is_some() || !reading.unread.is_empty()) {
+    let needs_rows = feed.is_some() || !reading.unread.is_empty() && !file.is_product_sheet;
+    if plan.len() == 0 && reading.bad == 0 && needs_rows {
         return Err(file_error(format!(
             "no row has a quantity of a SKU. {}",
             reading.notes().join("; ")
@@ -129,6 +124,19 @@ pub(crate) fn plan(
     }
     let references = references(&plan.rows);
     Ok(Plan { reading, references, new_locations: locations.new, ..plan })
+}
+
+/// The time of the count, if the request states it.
+fn stated_time(
+    file: &Upload,
+    options: &StockImportQuery,
+    reading: &mut Reading,
+) -> Result<Option<u64>, Problem> {
+    let Some(text) = &options.counted_at else { return Ok(None) };
+    let time = Times::new(file.options().time_zone).read("counted_at", text, reading);
+    time.and_then(checked_time)
+        .map(Some)
+        .map_err(|reason| Problem::unprocessable("invalid", reason))
 }
 
 /// Refuses a file whose locations are in doubt.

@@ -35,6 +35,8 @@ pub(crate) struct Upload {
     bytes: Bytes,
     sheets: Option<Vec<Sheet>>,
     query: FileQuery,
+    /// True if the details of its products are imported with its stock.
+    pub(super) is_product_sheet: bool,
 }
 
 async fn sheets(bytes: &[u8]) -> Result<Vec<Sheet>, String> {
@@ -74,7 +76,7 @@ impl Upload {
         bytes: Bytes,
         query: FileQuery,
     ) -> Result<Self, Problem> {
-        let mut upload = Self { name, bytes, sheets: None, query };
+        let mut upload = Self { name, bytes, sheets: None, query, is_product_sheet: false };
         if sheets::is_workbook(&upload.bytes) {
             let read = sheets(&upload.bytes).await;
             upload.sheets =
@@ -95,13 +97,20 @@ impl Upload {
         let FileQuery { columns, sheet, encoding, time_zone } = &self.query;
         let [columns, sheet, encoding, time_zone] =
             [columns, sheet, encoding, time_zone].map(Option::as_deref);
-        FileOptions { columns, sheet, encoding, time_zone, ..FileOptions::default() }
+        FileOptions {
+            columns,
+            sheet,
+            encoding,
+            time_zone,
+            is_product_sheet: self.is_product_sheet,
+            ..FileOptions::default()
+        }
     }
 
     /// The same file with another content, whose columns have their usual names.
     pub(super) fn replaced(self, bytes: Vec<u8>) -> Self {
         let query = FileQuery { time_zone: self.query.time_zone, ..FileQuery::default() };
-        Self { name: self.name, bytes: bytes.into(), sheets: None, query }
+        Self { name: self.name, bytes: bytes.into(), sheets: None, query, is_product_sheet: false }
     }
 
     /// Its beginning, as a file of this kind.
@@ -112,10 +121,11 @@ impl Upload {
             Some(LayoutKind::Listings) => FileKind::Listings,
             Some(LayoutKind::Skus) => FileKind::Skus,
             Some(LayoutKind::Kits) => FileKind::Kits,
+            Some(LayoutKind::Products) => FileKind::Products,
             None => {
                 return Err(Problem::unprocessable(
                     "invalid",
-                    "kind: stock, receipt, listings, skus or kits",
+                    "kind: stock, receipt, listings, skus, kits or products",
                 ));
             }
         };

@@ -62,7 +62,7 @@ const CHOICES: &[(&str, &[&str])] = &[
     ("ReservationDetails.status", model::reservations::ReservationState::NAMES),
     ("RotationProgress.step", model::rotation::RotationStage::NAMES),
     ("BlockedUnits.reason", model::stock::BlockedReason::NAMES),
-    ("list_stock.only", model::stock::StockCondition::NAMES),
+    ("list_stock.only export.only", model::stock::StockCondition::NAMES),
     ("FeedDetails.status", &["removed"]),
     ("list_orders.status", &["all"]),
     ("MovementInput.kind", &["sale", "cancellation", "fulfilment", "fulfillment", "return", "receipt", "incoming", "transfer", "adjustment"]),

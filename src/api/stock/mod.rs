@@ -144,6 +144,25 @@ fn takes(filters: &SkuFilters, data: &Data, sku: &str) -> bool {
         && (!filters.shortfall || found.keys().any(is_short))
 }
 
+fn check_lengths(filters: &SkuFilters) -> Result<(), Problem> {
+    for (name, text) in [("sku", &filters.sku), ("search", &filters.search)] {
+        if text.as_ref().is_some_and(|text| text.len() > NAME_LEN_MAX) {
+            let reason = format!("{name}: at most {NAME_LEN_MAX} bytes");
+            return Err(Problem::unprocessable("too_long", reason));
+        }
+    }
+    Ok(())
+}
+
+/// Returns true if only oversold SKUs are requested, and the shortfall of this one has another cause.
+fn is_excused(admin: &AdminApi, filters: &SkuFilters, data: &Data, sku: &str) -> bool {
+    filters.only.as_ref().is_some_and(|only| *only == model::stock::StockCondition::Oversold) && {
+        let replica = admin.read();
+        data.kits.components(sku).is_none() && replica.state().oversold(sku).is_empty()
+            || is_short_for_lack_of_count(replica.state(), sku)
+    }
+}
+
 /// All SKUs, or those that match the filters, by name or as `sort` says.
 ///
 /// A page may have fewer items than requested, or none, although a next page follows. A SKU whose quantity changes
@@ -156,27 +175,14 @@ pub(super) async fn list(
     State(admin): State<AdminApi>,
     Query(filters): Query<SkuFilters>,
 ) -> Result<Json<ListPage<StockDetails>>, Problem> {
-    for (name, text) in [("sku", &filters.sku), ("search", &filters.search)] {
-        if text.as_ref().is_some_and(|text| text.len() > NAME_LEN_MAX) {
-            let reason = format!("{name}: at most {NAME_LEN_MAX} bytes");
-            return Err(Problem::unprocessable("too_long", reason));
-        }
-    }
-    let only_oversold =
-        filters.only.as_ref().is_some_and(|only| *only == model::stock::StockCondition::Oversold);
+    check_lengths(&filters)?;
     let live = admin.clone();
-    let is_excused = move |data: &Data, sku: &str| {
-        only_oversold && {
-            let replica = live.read();
-            data.kits.components(sku).is_none() && replica.state().oversold(sku).is_empty()
-                || is_short_for_lack_of_count(replica.state(), sku)
-        }
-    };
     let read =
         move |frozen: &Frozen, _: &History| match (&filters.search, &filters.sort, &filters.only) {
             (None, None, None) => Ok(page(frozen, &filters, SCANNED_MAX)),
             _ => search::page(frozen, &filters, |sku| {
-                takes(&filters, &frozen.data, sku) && !is_excused(&frozen.data, sku)
+                takes(&filters, &frozen.data, sku)
+                    && !is_excused(&live, &filters, &frozen.data, sku)
             }),
         };
     let ListPage { items, next } = admin.read_state(read).await?;

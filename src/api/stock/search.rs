@@ -37,6 +37,12 @@ pub(crate) fn holds(condition: StockCondition, data: &Data, sku: &str) -> bool {
     }
 }
 
+/// The condition that the filters ask for.
+pub(super) fn condition(filters: &SkuFilters) -> Result<Option<StockCondition>, Problem> {
+    let unknown = || Problem::unprocessable("invalid", "only: out, low, oversold or unlinked");
+    filters.only.as_ref().map(|only| only.known().ok_or_else(unknown)).transpose()
+}
+
 /// One page of the SKUs that match the search and the condition, and that `takes` accepts.
 pub(crate) fn page(
     frozen: &Frozen,
@@ -44,8 +50,7 @@ pub(crate) fn page(
     takes: impl Fn(&str) -> bool,
 ) -> Result<ListPage<StockDetails>, Problem> {
     let (data, limit) = (&frozen.data, page_size(filters.limit));
-    let unknown = || Problem::unprocessable("invalid", "only: out, low, oversold or unlinked");
-    let only = filters.only.as_ref().map(|only| only.known().ok_or_else(unknown)).transpose()?;
+    let only = condition(filters)?;
     let sort = filters.sort.as_deref().unwrap_or("sku");
     let order = match sort.strip_prefix('-').unwrap_or(sort) {
         "sku" | "name" => SkuOrder::Sku,

@@ -130,7 +130,8 @@ pub(crate) fn preview(preview: &Preview) -> Rows {
     let mut rows = vec![Vec::new(), vec![line(&preview.summary)]];
     rows.extend(warnings(preview).map(|warning| vec![line(&warning)]));
     let channels = table!(&preview.channels, [channel, to_zero, on_sale, changed, added, removed]);
-    for table in [channels, table!(&preview.largest, [sku, location, before, after])] {
+    let fields = table!(&preview.fields, [sku, field, old_value, new_value]);
+    for table in [channels, table!(&preview.largest, [sku, location, before, after]), fields] {
         if table.len() > 1 {
             rows.push(Vec::new());
             rows.extend(table);

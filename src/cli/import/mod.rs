@@ -80,6 +80,9 @@ pub(super) struct Import {
     /// Also accept a scanner's list: no header, and one SKU or barcode per line, with an optional quantity (default 1).
     #[arg(long)]
     list: bool,
+    /// Also import names, barcodes, pictures, costs, reorder points and `discontinued`. Quantities are then optional.
+    #[arg(long, conflicts_with = "list")]
+    details: bool,
     #[command(flatten)]
     places: LocationArgs,
     #[command(flatten)]
@@ -383,7 +386,8 @@ pub(super) async fn stock(import: Import) -> Result<(), CommandError> {
     }
     let Import { counted_at, skip_bad, list, .. } = import;
     let options = StockImportQuery { counted_at, skip_bad, list };
-    let call = calls::import_stock().query(&import.reading.query());
+    let call = if import.details { calls::import_products() } else { calls::import_stock() };
+    let call = call.query(&import.reading.query());
     let call = call.query(&import.places.query()).query(&options);
     Sending { file, call, consent: import.consent, target, wrong: CommandError::Operation }
         .run(&api)

@@ -36,6 +36,8 @@ enum ExportedData {
     Levels,
     /// Every movement of the ledger.
     Movements,
+    /// The levels of all products that are not archived, and a row for each one without stock.
+    Products,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -73,6 +75,7 @@ pub(crate) async fn run(export: Export) -> Result<(), CommandError> {
     let (what, name) = match what {
         ExportedData::Levels => (ExportKind::Levels, "levels"),
         ExportedData::Movements => (ExportKind::Movements, "movements"),
+        ExportedData::Products => (ExportKind::Products, "products"),
     };
     let format =
         format.or_else(|| ExportedFormat::of(&file)).map_or(ExportFormat::Jsonl, Into::into);

@@ -103,7 +103,7 @@ fn found<'a>(layout: &'a FileLayout, field: &str) -> Option<&'a String> {
 }
 
 /// The label of a field of an import.
-fn label(field: &str) -> String {
+pub(super) fn label(field: &str) -> String {
     match field {
         "sku" => "SKU".into(),
         "id" => "Id".into(),
@@ -243,9 +243,11 @@ impl ImportForm {
         let location_query =
             LocationQuery { location: self.location.clone(), locations: self.locations.clone() };
         Ok(match self.api_kind() {
-            "stock" => {
+            kind @ ("stock" | "products") => {
+                let call =
+                    if kind == "stock" { calls::import_stock() } else { calls::import_products() };
                 let counted_at = self.counted_at.clone();
-                common(calls::import_stock()).query(&location_query).query(&StockImportQuery {
+                common(call).query(&location_query).query(&StockImportQuery {
                     counted_at,
                     skip_bad: self.skip_bad,
                     list: self.kind == "count",
@@ -267,7 +269,6 @@ impl ImportForm {
             }
             "listings" => common(calls::import_listings())
                 .query(&MappingQuery { channel: self.channel.clone() }),
-            "skus" => common(calls::import_skus()),
             "kits" => common(calls::import_kits()),
             _ => {
                 return Err(Rejection::with(

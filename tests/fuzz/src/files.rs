@@ -25,6 +25,7 @@ pub(crate) fn any(input: &[u8]) {
     for (document, options) in [
         (text, FileOptions::default()),
         (text, named),
+        (text, FileOptions { is_product_sheet: true, ..named }),
         (text, FileOptions { is_location: Some(&is_location), ..FileOptions::default() }),
         (Document::Sheets(&sheet), FileOptions::default()),
     ] {
@@ -46,6 +47,7 @@ pub(crate) fn any(input: &[u8]) {
                     .is_some_and(|units| (0..=QUANTITY_MAX).contains(&units))
             );
         }
+        let _ = sheets::products::read(document, options, &mut reading);
         let _ = sheets::listings::read(document, options, Some("shop"), &mut reading);
         assert!(reading.errors.len() <= NAMED_MAX);
         if let Ok(layout) = sheets::layout::read(document, options, FileKind::Stock) {

@@ -106,8 +106,8 @@ async fn what_was_exported_can_be_imported_elsewhere() {
     let written = done(here, &["stock", "export", &levels]);
     assert_eq!(written["index"], here.get("/cluster/status").await["index"], "{written}");
     let text = fs::read_to_string(&levels).unwrap();
-    let header =
-        "sku,location,on_hand,committed,reserved,escrowed,incoming,available,as_exported\r\n";
+    let header = "sku,location,on_hand,committed,reserved,escrowed,incoming,available,as_exported,\
+        name,barcode,cost,reorder_point,discontinued,details_as_exported\r\n";
     assert!(
         text.contains("\r\n'=1+1,") && text.contains("\r\n'007,"),
         "a spreadsheet would change them"

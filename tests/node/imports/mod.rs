@@ -6,3 +6,4 @@ mod edits;
 mod feeds;
 pub(crate) mod files;
 mod listings;
+mod products;

@@ -1,6 +1,7 @@
 //! `/v1/export`: all data, as files for people and programs.
 
 pub(crate) mod channel;
+mod levels;
 pub(crate) mod reorder;
 mod rows;
 pub(crate) mod value;
@@ -19,14 +20,12 @@ use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 
 use crate::http::extract::Query;
 use crate::http::view;
-use crate::imports::edits;
 use crate::{AdminApi, Problem};
-use model::export::{ExportFormat, ExportKind, ExportQuery};
+use levels::LevelExport;
+use model::export::{ExportFilters, ExportFormat, ExportKind, ExportQuery};
 use node::replica::Frozen;
 use node::replica::history::History;
 use rows::RowWriter;
-use sheets::exported::ExportedLevel;
-use sheets::stock::LEVEL_COLUMNS;
 
 /// The columns of the movements, in the order of their fields in JSON.
 const MOVEMENT_COLUMNS: [&str; 17] = [
@@ -57,19 +56,22 @@ const STALL: Duration = Duration::from_secs(60);
 const EXPORTS_MAX: usize = 4;
 static EXPORTS: Semaphore = Semaphore::const_new(EXPORTS_MAX);
 
-/// Streams all levels or all movements as of one log index. The ledger continues meanwhile.
+/// Streams levels, products or all movements as of one log index. The ledger continues meanwhile.
 ///
 /// A response that breaks off is incomplete.
-#[utoipa::path(get, path = "/v1/export", operation_id = "export", tag = "stock", params(ExportQuery),
+#[utoipa::path(get, path = "/v1/export", operation_id = "export", tag = "stock", params(ExportQuery, ExportFilters),
     responses((status = 200, content((String = "application/x-ndjson"), (String = "text/csv"),
         (Vec<u8> = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet")),
         headers(("X-Stockraft-Index" = u64,
             description = "Log index of the newest command that counts"))),
+        (status = 422, description = "A filter is invalid", body = Problem),
         (status = 503, description = "Too many exports go on, or the history is damaged", body = Problem)))]
 pub(crate) async fn export(
     State(admin): State<AdminApi>,
     Query(request): Query<ExportQuery>,
+    Query(filters): Query<ExportFilters>,
 ) -> Result<Response, Problem> {
+    let levels = LevelExport::new(&admin, request, filters)?;
     let turn = turn()?;
     let (frozen, history) = {
         let replica = admin.read();
@@ -79,7 +81,10 @@ pub(crate) async fn export(
         history.check_complete().map_err(|error| Problem::unavailable(error.to_string()))?;
     }
     let headers = headers(request.format, frozen.index);
-    let body = body(turn, move |out| write(&frozen, &history, request, out));
+    let body = body(turn, move |out| match request.what {
+        ExportKind::Levels | ExportKind::Products => levels.write(&frozen.data, out),
+        ExportKind::Movements => write_movements(&frozen, &history, request.format, out),
+    });
     Ok((headers, body).into_response())
 }
 
@@ -116,55 +121,16 @@ pub(crate) fn body(
     Body::from_stream(stream(chunks))
 }
 
-fn write(
+fn write_movements(
     frozen: &Frozen,
     history: &History,
-    requested: ExportQuery,
+    format: ExportFormat,
     out: &mut ExportChunks,
 ) -> io::Result<()> {
-    // Programs may rely on the number of columns.
-    let (is_plain, at) =
-        (matches!(requested.format, ExportFormat::PlainCsv), base::clock::now_ms());
-    let [plain_columns @ .., _] = &LEVEL_COLUMNS;
-    let columns = match requested.what {
-        ExportKind::Levels if is_plain => &plain_columns[..],
-        ExportKind::Levels => &LEVEL_COLUMNS[..],
-        ExportKind::Movements => &MOVEMENT_COLUMNS,
-    };
-    let mut rows = RowWriter::new(requested.format, columns, out)?;
-    match requested.what {
-        ExportKind::Levels => {
-            let mut stock: Vec<_> = frozen.data.stock.iter().collect();
-            stock.sort_unstable_by_key(|(sku, _)| *sku);
-            for (sku, stock) in stock {
-                for (location, level) in stock.levels.iter() {
-                    let checksum = edits::checksum(&frozen.data, sku, &location);
-                    let original = ExportedLevel {
-                        on_hand: level.on_hand,
-                        available: level.available(),
-                        at,
-                        checksum,
-                    };
-                    rows.put_level(&rows::LevelRow {
-                        sku,
-                        location: &location,
-                        on_hand: level.on_hand,
-                        committed: level.committed,
-                        reserved: level.reserved,
-                        escrowed: level.escrowed,
-                        incoming: level.incoming(),
-                        available: level.available(),
-                        as_exported: (!is_plain).then(|| original.to_string()),
-                    })?;
-                }
-            }
-        }
-        ExportKind::Movements => {
-            for line in history.all(frozen.index) {
-                let (index, movement, hash) = line.map_err(io::Error::other)?;
-                rows.put_movement(&view::movement(index, movement, &hash))?;
-            }
-        }
+    let mut rows = RowWriter::new(format, &MOVEMENT_COLUMNS, out)?;
+    for line in history.all(frozen.index) {
+        let (index, movement, hash) = line.map_err(io::Error::other)?;
+        rows.put_movement(&view::movement(index, movement, &hash))?;
     }
     rows.finish()
 }

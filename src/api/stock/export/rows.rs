@@ -10,21 +10,6 @@ use model::export::ExportFormat;
 use model::movements::MovementDetails;
 use sheets::name::guarded;
 
-/// Quantities of one SKU at one location.
-#[derive(Serialize)]
-pub(super) struct LevelRow<'a> {
-    pub(super) sku: &'a str,
-    pub(super) location: &'a str,
-    pub(super) on_hand: i64,
-    pub(super) committed: i64,
-    pub(super) reserved: i64,
-    pub(super) escrowed: i64,
-    pub(super) incoming: i64,
-    pub(super) available: i64,
-    /// `None` in `plain-csv`.
-    pub(super) as_exported: Option<String>,
-}
-
 /// A cell of a table.
 #[derive(Clone, Copy)]
 pub(super) enum Cell<'a> {
@@ -33,6 +18,8 @@ pub(super) enum Cell<'a> {
     /// A text that this program has made.
     Own(&'a str),
     Number(i128),
+    /// A number with decimals.
+    Decimal(&'a str),
 }
 
 pub(super) enum RowWriter<'o> {
@@ -70,21 +57,12 @@ impl<'o> RowWriter<'o> {
             Self::Csv { writer, guards } => {
                 let texts = cells.iter().map(|cell| match *cell {
                     Cell::Name(text) if *guards => guarded(text).into_owned(),
-                    Cell::Name(text) | Cell::Own(text) => text.into(),
+                    Cell::Name(text) | Cell::Own(text) | Cell::Decimal(text) => text.into(),
                     Cell::Number(number) => number.to_string(),
                 });
                 Ok(writer.write_record(texts)?)
             }
         }
-    }
-
-    pub(super) fn put_level(&mut self, row: &LevelRow<'_>) -> io::Result<()> {
-        let units =
-            [row.on_hand, row.committed, row.reserved, row.escrowed, row.incoming, row.available];
-        let names = [row.sku, row.location].map(Cell::Name);
-        let original = row.as_exported.as_deref().map(Cell::Own);
-        let units = units.map(|units| Cell::Number(units.into()));
-        self.put(row, &[&names[..], &units, original.as_slice()].concat())
     }
 
     pub(super) fn put_movement(&mut self, row: &MovementDetails) -> io::Result<()> {

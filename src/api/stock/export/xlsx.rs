@@ -78,6 +78,7 @@ impl<W: Write> Workbook<W> {
             let _ = match *cell {
                 Cell::Name("") | Cell::Own("") => Ok(()),
                 Cell::Number(number) => write!(xml, r#"<c r="{column}{row}"><v>{number}</v></c>"#),
+                Cell::Decimal(text) => write!(xml, r#"<c r="{column}{row}"><v>{text}</v></c>"#),
                 Cell::Name(text) | Cell::Own(text) => write!(
                     xml,
                     r#"<c r="{column}{row}" s="1" t="inlineStr"><is><t xml:space="preserve">{}</t></is></c>"#,

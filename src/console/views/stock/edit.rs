@@ -138,13 +138,15 @@ struct Description {
     was_barcode: String,
     low_at: String,
     was_low_at: String,
+    cost: String,
+    was_cost: String,
     overwrite: bool,
 }
 
 /// Saves the fields that the person has changed, and leaves the others.
 pub(super) async fn describe(visit: &Visit) -> Outcome {
     let form: Description = visit.input()?;
-    let sku = current(visit, &form.sku).await?.sku;
+    let StockDetails { sku, cost, .. } = current(visit, &form.sku).await?;
     let definition = visit.fetch(calls::get_sku(&sku)).await?;
     let changed = |label: &str, requested: &str, was: &str, now: &str| {
         // A field of a browser drops line breaks.
@@ -174,6 +176,7 @@ pub(super) async fn describe(visit: &Visit) -> Outcome {
             &form.was_barcode,
             &definition.barcode.unwrap_or_default(),
         )?,
+        cost: changed("the cost", &form.cost, &form.was_cost, &cost.unwrap_or_default())?,
         low_at: low.as_deref().map(read_low_at).transpose()?,
         ..SkuDefinition::default()
     };

@@ -2,6 +2,7 @@
 //! `new`, `selected` and `locations` are further pages, and `movements` records what is typed on them.
 
 mod chart;
+mod discontinue;
 mod edit;
 pub(super) mod locations;
 mod movements;
@@ -20,6 +21,7 @@ use crate::filters::{self, address};
 use crate::reply::{self, Outcome};
 use crate::visit::Visit;
 use client::calls;
+use model::export::ExportFilters;
 use model::page::ListPage;
 use model::stock::{SkuFilters, StockDetails};
 
@@ -40,6 +42,7 @@ pub(super) const ROUTES: &[Route] = routes![
     action "stock/kit" => edit::kit,
     action "stock/rename" => edit::rename,
     action "stock/merge" => edit::merge,
+    action "stock/discontinue" => discontinue::set,
     action "stock/archive" => edit::archive,
 ];
 
@@ -67,6 +70,10 @@ struct PageParams {
     after: String,
 }
 
+fn given(text: &str) -> Option<String> {
+    Some(text.trim().to_string()).filter(|text| !text.is_empty())
+}
+
 impl PageParams {
     fn address(&self, filter: &str, sort: &str, after: &str) -> String {
         let search = self.search.as_str();
@@ -80,6 +87,25 @@ impl PageParams {
                 ("after", after),
             ],
         )
+    }
+
+    /// The address of the export with the same filters.
+    fn export_address(&self) -> String {
+        let search = self.search.as_str();
+        address(
+            "stock/export",
+            &[("search", search), ("location", &self.location), ("filter", &self.filter)],
+        )
+    }
+
+    fn export_filters(&self) -> ExportFilters {
+        let archived = self.filter == "archived";
+        ExportFilters {
+            search: given(&self.search),
+            location: Some(self.location.clone()).filter(|at| !at.is_empty()),
+            only: if archived { None } else { given(&self.filter).as_deref().map(Into::into) },
+            archived,
+        }
     }
 
     /// The address that sorts by a column, or turns its order around.
@@ -108,12 +134,11 @@ struct StockPage<'a> {
 
 async fn list(visit: &Visit) -> Outcome {
     let params: PageParams = visit.input()?;
-    let given = |text: &str| Some(text.trim().to_string()).filter(|text| !text.is_empty());
-    let archived = params.filter == "archived";
+    let ExportFilters { search, location, only, archived } = params.export_filters();
     let filters = SkuFilters {
-        search: given(&params.search),
-        location: Some(params.location.clone()).filter(|at| !at.is_empty()),
-        only: if archived { None } else { given(&params.filter).as_deref().map(Into::into) },
+        search,
+        location,
+        only,
         sort: given(&params.sort).or(Some(DEFAULT_ORDER.into())),
         cursor: Some(params.after.clone()).filter(|after| !after.is_empty()),
         limit: Some(ROWS),
@@ -139,7 +164,9 @@ async fn list(visit: &Visit) -> Outcome {
 }
 
 async fn export(visit: &Visit) -> Outcome {
-    visit.download(calls::export().query(&[("format", "xlsx")]), "stock.xlsx").await
+    let params: PageParams = visit.input()?;
+    let call = calls::export().query(&[("what", "products"), ("format", "xlsx")]);
+    visit.download(call.query(&params.export_filters()), "stock.xlsx").await
 }
 
 /// The days that a SKU lasts, in few letters.
