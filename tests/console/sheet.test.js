@@ -38,12 +38,12 @@ test("a sheet sets quantities and costs, and discontinued products stay on sale"
 
   await page.goto("stock/edit?sku=SIM-001&sku=SIM-002");
   await press("Discontinue all");
-  await sees(page, "2 SKUs discontinued");
+  await sees(page, "2 products discontinued");
   await page.goto("reorder");
   await sees(page, "Nothing is running out");
   await shop.shows({ "SIM-001": 18, "SIM-002": 20 });
   await page.goto("stock/sku?sku=SIM-001");
   await press("Resume reordering");
-  await sees(page, "1 SKU no longer discontinued");
+  await sees(page, "1 product no longer discontinued");
   assert.deepEqual((await node.api("GET", "/v1/reorder")).items.map((line) => line.sku), ["SIM-001"]);
 });

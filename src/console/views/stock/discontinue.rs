@@ -1,31 +1,26 @@
-//! Discontinues products, or takes that back, as one change.
+//! Discontinues products, or takes that back.
 
-use serde_json::json;
-
+use super::ROWS;
 use super::edit::current;
-use crate::filters::sentence;
+use crate::filters::counted;
 use crate::reply::{Done, Outcome, Rejection};
-use crate::views::changes::undoable;
 use crate::visit::Visit;
 use client::calls;
+use model::mapping::SkuDefinition;
 
 pub(super) async fn set(visit: &Visit) -> Outcome {
-    let (skus, is_discontinued) = (visit.values("sku"), !visit.has("resume"));
-    if !(1..=super::ROWS).contains(&skus.len()) {
-        return Err(Rejection::new(format!("Select 1 to {} products.", super::ROWS)));
+    let (skus, is_resumed) = (visit.values("sku"), visit.has("resume"));
+    if !(1..=ROWS).contains(&skus.len()) {
+        return Err(Rejection::new(format!("Select 1 to {ROWS} products.")));
     }
-    let mut rows = Vec::new();
-    for sku in skus {
-        // An import would create an unknown SKU.
-        let sku = current(visit, &sku).await?.sku;
-        rows.push(json!({ "sku": sku, "discontinued": is_discontinued }).to_string());
+    // A definition would create an unknown SKU.
+    for sku in &skus {
+        current(visit, sku).await?;
     }
-    let name = if is_discontinued { "Discontinued" } else { "No longer discontinued" };
-    let call = calls::import_products().query(&[("name", name)]);
-    let imported = visit.upload(call, rows.join("\n").into()).await?;
-    let text = match (imported.change, &imported.preview) {
-        (Some(_), Some(preview)) => preview.summary.as_str(),
-        _ => imported.notes.first().map_or("nothing had to change", String::as_str),
-    };
-    Ok(undoable(Done::new(sentence(text)), imported.change).into())
+    let definition = SkuDefinition { discontinued: Some(!is_resumed), ..SkuDefinition::default() };
+    for sku in &skus {
+        visit.call(calls::put_sku(sku, &definition)).await?;
+    }
+    let status = if is_resumed { "no longer discontinued" } else { "discontinued" };
+    Ok(Done::new(format!("{} {status}.", counted(skus.len(), "product"))).into())
 }
