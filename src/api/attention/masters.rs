@@ -8,7 +8,8 @@ use state::{Data, Id, State};
 
 use super::findings::Findings;
 use super::items::{examples, product};
-use crate::channels::erp::coming_change;
+use crate::AdminApi;
+use crate::channels::erp::upgrade_change;
 use model::conditions::Condition;
 
 /// The SKU of each affected level, by ERP.
@@ -27,16 +28,18 @@ pub(super) fn drifts(found: &mut Findings, state: &State, name: &str) {
 
 /// Lists the ERPs that lack shipments after a day. Late delivery orders have conditions of their own.
 pub(super) fn unrecorded_shipments(found: &mut Findings, data: &Data) {
-    let lacking = |id: &ListingId| -> Option<Id> {
+    let lacking = |id: &ListingId, units: i64| -> Option<Id> {
         let location = id.key.location()?;
         let erp = data.master_of(&id.sku, location)?;
         let compared = data.level(&id.sku, location)?.compared?;
         let is_overdue = compared.pending_through(data.now.saturating_sub(DAY_MS)) > 0;
-        (is_overdue && !data.channels.get(erp.as_str())?.erp.delivers).then_some(erp)
+        // The drift has these shipments unless they await delivery orders.
+        let is_listed = compared.is_listed && units != (-compared.followed?.kept).floor();
+        (is_overdue && is_listed).then_some(erp)
     };
     let mut levels = Levels::new();
-    for (id, _) in data.drifts.by_listing().entries().iter() {
-        if let Some(erp) = lacking(id) {
+    for (id, drift) in data.drifts.by_listing().entries().iter() {
+        if let Some(erp) = lacking(id, drift.units) {
             levels.entry(erp).or_default().push(&id.sku);
         }
     }
@@ -48,11 +51,11 @@ pub(super) fn unrecorded_shipments(found: &mut Findings, data: &Data) {
 }
 
 /// Lists the ERPs whose levels will change at the switch to 0.5.
-pub(super) fn coming_changes(found: &mut Findings, data: &Data) {
+pub(super) fn coming_changes(found: &mut Findings, admin: &AdminApi, data: &Data) {
     let mut levels = Levels::new();
     for (sku, stock) in data.stock.iter() {
-        for (_, level) in stock.levels.iter() {
-            if coming_change(data, &level).is_some()
+        for (location, level) in stock.levels.iter() {
+            if upgrade_change(admin, data, sku, &location, &level).is_some()
                 && let Some(compared) = level.compared
             {
                 levels.entry(compared.channel).or_default().push(sku);

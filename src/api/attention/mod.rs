@@ -151,7 +151,7 @@ pub(crate) async fn make(
         drifts::list(&mut found, data);
         masters::unrecorded_shipments(&mut found, data);
         if awaits_masters {
-            masters::coming_changes(&mut found, data);
+            masters::coming_changes(&mut found, &live, data);
         }
         goods::list(&mut found, data, &warehouses);
         audits::conditions::list(&mut found, data, &views);

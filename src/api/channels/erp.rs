@@ -11,7 +11,7 @@ use state::ledger::{Comparison, Level};
 use state::links::catalogue::CatalogueRequest;
 use state::listing::{ListingId, ListingKey};
 use state::order::OrderSet;
-use state::{Command, Data};
+use state::{Amount, Command, Data};
 
 use super::pushes;
 use crate::http::extract::{Json, Path, Query};
@@ -95,6 +95,24 @@ pub(crate) fn coming_change(data: &Data, level: &Level) -> Option<i64> {
     (units != 0 && !erp.definition.pushes).then_some(units)
 }
 
+/// The same without the shipments of known orders, which stay deducted. Only the live state has the index that finds them.
+pub(crate) fn upgrade_change(
+    admin: &AdminApi,
+    data: &Data,
+    sku: &str,
+    location: &str,
+    level: &Level,
+) -> Option<i64> {
+    let units = coming_change(data, level)?;
+    if units < 0 {
+        return Some(units);
+    }
+    let shipments = data.unbooked_shipments(admin.read().state().order_index(), sku, location);
+    let pending: Amount = shipments.values().map(|shipment| shipment.amount).sum();
+    let rest = units - pending.ceil();
+    (rest > 0).then_some(rest)
+}
+
 /// The newest settings of a channel. A changed connection reaches this node's running config only a moment later.
 pub(super) fn config(admin: &AdminApi, name: &str) -> Option<ChannelConfig> {
     let running = admin.config.channel(name);
@@ -166,13 +184,14 @@ pub(crate) async fn differences(
     check(&admin, &name)?;
     let after = paging.cursor.as_deref().map(str::parse::<u64>).transpose();
     let (after, limit) = (after.map_err(|_| view::no_cursor())?, paging.limit());
+    let live = admin.clone();
     let page = admin.read_state(move |frozen, _| {
         let mut items = Vec::new();
         for (examined, (rank, sku, stock)) in (1..).zip(frozen.data.stock.ranked(after)) {
             let levels = stock.levels.iter();
-            items.extend(
-                levels.filter_map(|(at, level)| difference(&frozen.data, &name, sku, &at, &level)),
-            );
+            items.extend(levels.filter_map(|(at, level)| {
+                difference(&live, &frozen.data, &name, sku, &at, &level)
+            }));
             if items.len() >= limit || examined == SCANNED_MAX {
                 return Ok(ListPage { items, next: Some(rank.to_string()) });
             }
@@ -183,6 +202,7 @@ pub(crate) async fn differences(
 }
 
 fn difference(
+    admin: &AdminApi,
     data: &Data,
     channel: &str,
     sku: &str,
@@ -200,7 +220,7 @@ fn difference(
             since: rfc3339(since),
             status: status.into(),
             cause,
-            change: coming_change(data, level),
+            change: upgrade_change(admin, data, sku, location, level),
             drift: data.drifts.by_listing().get(&id).map(|drift| drift.number.to_string()),
         }
     };

@@ -13,7 +13,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::{FreeStock, OnHand};
+use super::{FreeStock, OnHand, OpenMove};
 use crate::channel::connections::Stage;
 use crate::ledger::{Comparison, ErpLevel, MovementKind};
 use crate::machine::{Engine, Work};
@@ -202,6 +202,15 @@ impl Engine {
                 ended += units;
             }
         }
+        if ended == 0 && movement.kind == MovementKind::Fulfilment && level.followed().is_some() {
+            // An unplanned shipment may close a till session. If it does not, the reading that follows it blocks the units again.
+            let all = next.free.reservations.iter_mut();
+            for sold in all.filter(|one| one.id.starts_with(OpenMove::TILL_PREFIX)) {
+                let units = sold.units.min(left - ended);
+                sold.units -= units;
+                ended += units;
+            }
+        }
         // Blocked units may have left otherwise, as when an expired lot is scrapped. They are no shortfall.
         let released =
             (-level.exact_available()).min(left.into()).max(ended.into()).min(next.blocked);
@@ -213,7 +222,7 @@ impl Engine {
         self.block(work, &channel, (sku, location), Some(next));
     }
 
-    /// Frees a level for which an ERP reports no product any more.
+    /// Frees a level for which an ERP reports no product any more. Its pending shipments are still tracked.
     pub(crate) fn end_erp_level(&mut self, work: &mut Work, erp: &str, sku: &str, location: &str) {
         let own = self.data.level(sku, location).and_then(|level| level.erp);
         if own.is_some_and(|own| own.channel == erp) {
@@ -222,7 +231,7 @@ impl Engine {
         if self.data.master_of(sku, location).is_some_and(|master| master == erp)
             && let Some(compared) = self.stock_mut(sku).levels.entry(location).compared.as_mut()
         {
-            compared.followed = None;
+            compared.followed.get_or_insert_default().is_unreported = true;
         }
     }
 

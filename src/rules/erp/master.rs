@@ -10,17 +10,18 @@
 //! | --- | --- | --- |
 //! | a reading replaced a number that was entered here, also before the level followed | closes it | restores that number |
 //! | the ERP's number was rejected | takes the ERP's number | changes nothing |
-//! | an ERP without delivery orders lacks shipments after a day | takes the ERP's number | makes them a rejection |
+//! | the ERP lacks shipments after a day, and no delivery order is due for them | takes the ERP's number | makes them a rejection |
 //!
 //! A rejection also ends with a count in the ERP, or once both agree.
 
 use alloc::string::String;
 
 use super::OnHand;
+use super::inherited::{Inherited, inherit};
 use crate::channel::Channel;
 use crate::channel::connections::Stage;
 use crate::ledger::{Comparison, ErpLevel, Level, LevelCount, MovementKind};
-use crate::limits::{DAY_MS, DRIFTS_MAX, HOUR_MS, LEVEL_MAX};
+use crate::limits::{DRIFTS_MAX, HOUR_MS, LEVEL_MAX};
 use crate::listing::{Evidence, ListingId, ListingKey};
 use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
@@ -37,15 +38,12 @@ struct Reading {
     counted: Option<Millis>,
     /// True if it replaces a number that was entered here.
     replaces: bool,
+    /// The shipments that were pending before the level followed.
+    inherited: Inherited,
 }
 
 fn drift_id(channel: &str, sku: &str, location: &str) -> ListingId {
     ListingId { key: ListingKey::of_location(channel, location), sku: sku.into() }
-}
-
-/// The time up to which pending shipments are overdue. Those that await delivery orders never are.
-const fn overdue_through(erp: &Channel, now: Millis) -> Millis {
-    if erp.erp.delivers { 0 } else { now.saturating_sub(DAY_MS) }
 }
 
 /// The amount to block. Reserved and expired units stay blocked although orders lack them. Other demand gives way.
@@ -68,30 +66,35 @@ impl Data {
     /// The ERP whose readings set a level.
     #[must_use]
     pub fn master_of(&self, sku: &str, location: &str) -> Option<Id> {
+        self.level(sku, location)?.followed().filter(|followed| !followed.is_unreported)?;
+        self.followed_erp(sku, location)
+    }
+
+    /// The same, also while that ERP has no product for the level.
+    pub(super) fn followed_erp(&self, sku: &str, location: &str) -> Option<Id> {
         let compared = self.level(sku, location)?.compared?;
         let is_followed = compared.followed.is_some() && self.can_be_master(&compared.channel);
         is_followed.then_some(compared.channel)
     }
+}
 
+impl Engine {
     /// The units of a level's lasting drift: a rejection, and overdue shipments.
-    fn lasting_drift(&self, compared: &Comparison) -> i64 {
-        let Some(erp) = self.channels.get(compared.channel.as_str()) else { return 0 };
-        let overdue = compared.pending_through(overdue_through(erp, self.now));
+    fn lasting_drift(&self, sku: &str, compared: &Comparison) -> i64 {
+        let overdue = compared.pending_through(self.overdue_through(sku, compared));
         (overdue - compared.followed.unwrap_or_default().kept).floor()
     }
 
     /// The units of a level's lasting drift, if the list of drifts must change.
     fn drift_to_list(&self, id: &ListingId, compared: &Comparison) -> Option<i64> {
-        let units = self.lasting_drift(compared);
-        let is_due = match self.drifts.by_listing.get(id) {
+        let units = self.lasting_drift(&id.sku, compared);
+        let is_due = match self.data.drifts.by_listing.get(id) {
             Some(drift) => drift.units != units && (units != 0 || compared.is_listed),
-            None => units != 0 && self.drifts.by_listing.entries().len() < DRIFTS_MAX,
+            None => units != 0 && self.data.drifts.by_listing.entries().len() < DRIFTS_MAX,
         };
         is_due.then_some(units)
     }
-}
 
-impl Engine {
     /// Returns true for a polled ERP whose readings set the stock of its locations.
     #[must_use]
     pub fn is_master(&self, channel: &str) -> bool {
@@ -120,8 +123,23 @@ impl Engine {
         (is_own && self.data.can_mirror(&sku)).then_some(sku)
     }
 
+    /// The SKU of a row, if it has become a kit and still has the comparison of its own stock.
+    fn compared_kit(&self, channel: &str, row: &OnHand) -> Option<String> {
+        let sku = self.data.names.resolve(channel, Some(&row.listing), row.sku.as_deref())?;
+        self.data.level(&sku, &row.location)?.compared_with(channel)?;
+        let is_kit = self.data.kits.components(&sku).is_some();
+        is_kit.then_some(sku)
+    }
+
     /// The effect of a row that was read after `began`; `None` if it may have crossed a movement.
-    fn reading(&self, name: &str, level: &Level, row: &OnHand, began: Millis) -> Option<Reading> {
+    fn reading(
+        &self,
+        name: &str,
+        sku: &str,
+        level: &Level,
+        row: &OnHand,
+        began: Millis,
+    ) -> Option<Reading> {
         let (erp, now) = (self.data.channels.get(name)?, self.data.now);
         let new = || Comparison { channel: name.into(), since: now, ..Comparison::default() };
         let mut compared = level.compared_with(name).cloned().unwrap_or_else(new);
@@ -130,6 +148,11 @@ impl Engine {
         let moved_at = compared.followed?.moved_at;
         if began < moved_at || row.free.as_ref().is_some_and(|free| free.is_changing) {
             return None;
+        }
+        let mut inherited = Inherited::new();
+        if is_first {
+            inherited = self.data.unbooked_shipments(&self.order_index, sku, &row.location);
+            inherit(&mut compared, level, row.units, &mut inherited);
         }
         let resync = erp.erp.opening.filter(|at| erp.erp.counts_all() && moved_at <= *at);
         let opening = (is_first && !level.is_counted).then_some(now);
@@ -147,6 +170,7 @@ impl Engine {
             compared.end_pending(Millis::MAX);
         }
         let (own, mut followed) = (level.exact_on_hand(), compared.followed?);
+        followed.is_unreported = false;
         let surplus = own - row.units - compared.others_sum();
         if counted.is_some() || surplus == 0 {
             followed.kept = Amount::ZERO;
@@ -170,19 +194,21 @@ impl Engine {
             followed: Some(followed),
             ..compared
         };
-        Some(Reading { compared, correction: next - own, counted, replaces })
+        Some(Reading { compared, correction: next - own, counted, replaces, inherited })
     }
 
     /// Returns true if a master's row can change its level.
     pub(super) fn is_master_news(&self, channel: &str, row: &OnHand, began: Millis) -> bool {
-        let Some(sku) = self.followed_sku(channel, row) else { return false };
+        let Some(sku) = self.followed_sku(channel, row) else {
+            return self.compared_kit(channel, row).is_some();
+        };
         let level = self.data.level(&sku, &row.location).unwrap_or_default();
-        let reading = self.reading(channel, &level, row, began);
+        let reading = self.reading(channel, &sku, &level, row, began);
         let id = drift_id(channel, &sku, &row.location);
         let changes = reading.as_ref().is_some_and(|Reading { compared, correction, .. }| {
             *correction != 0
                 || level.compared.as_deref() != Some(compared)
-                || self.data.drift_to_list(&id, compared).is_some()
+                || self.drift_to_list(&id, compared).is_some()
         });
         changes || !level.follows(self.demand(channel, &sku, row, reading.is_some()).as_ref())
     }
@@ -195,10 +221,17 @@ impl Engine {
         row: &OnHand,
         began: Millis,
     ) {
-        let Some(sku) = self.followed_sku(erp, row) else { return };
+        let Some(sku) = self.followed_sku(erp, row) else {
+            if let Some(kit) = self.compared_kit(erp, row) {
+                self.data.forget_drift(&drift_id(erp, &kit, &row.location));
+                self.stock_mut(&kit).levels.entry(&row.location).compared = None;
+                work.touch(&kit, None);
+            }
+            return;
+        };
         let location = row.location.as_str();
         let level = self.data.level(&sku, location).unwrap_or_default();
-        let reading = self.reading(erp, &level, row, began);
+        let reading = self.reading(erp, &sku, &level, row, began);
         let is_exact = reading.is_some();
         if let Some(mut reading) = reading {
             reading.compared.followed.get_or_insert_default().moved_at = began.min(work.stamp.now);
@@ -215,7 +248,8 @@ impl Engine {
     }
 
     fn take_reading(&mut self, work: &mut Work, id: &ListingId, location: &str, reading: Reading) {
-        let Reading { mut compared, correction, counted, replaces } = reading;
+        let Reading { mut compared, correction, counted, replaces, inherited } = reading;
+        self.keep_inherited(inherited);
         let (channel, sku, now) = (id.channel(), id.sku.as_str(), work.stamp.now);
         if let Some(at) = counted {
             if correction != 0 {
@@ -251,10 +285,10 @@ impl Engine {
             self.stock_mut(sku).levels.entry(location).is_counted = true;
             self.count_in(work, sku, location);
         }
-        if let Some(units) = self.data.drift_to_list(id, &compared) {
+        if let Some(units) = self.drift_to_list(id, &compared) {
             self.data.put_drift(id, units, now);
         }
-        compared.is_listed = self.data.lasting_drift(&compared) != 0;
+        compared.is_listed = self.lasting_drift(sku, &compared) != 0;
         if replaces && !compared.is_listed {
             let units = if correction < 0 { correction.floor() } else { correction.ceil() };
             self.data.put_drift(id, units, now);
@@ -266,7 +300,11 @@ impl Engine {
     /// The ERP's part of a level after a row. Its `excess` is all demand that no order commits.
     fn demand(&self, channel: &str, sku: &str, row: &OnHand, is_exact: bool) -> Option<ErpLevel> {
         let level = self.data.level(sku, &row.location).unwrap_or_default();
-        let last = level.erp.as_deref().cloned();
+        let mut last = level.erp.as_deref().cloned();
+        if let Some(last) = &mut last {
+            // A receipt that has arrived since the last exact reading must not be announced again.
+            self.drop_recorded_moves(channel, &mut last.free);
+        }
         let Some(mut free) = row.free.clone() else { return last };
         if !is_exact {
             let mut next = last.clone().unwrap_or_default();
@@ -314,10 +352,9 @@ impl Engine {
     /// Applies a decision on the drift of a followed level.
     pub(crate) fn decide_followed(&mut self, work: &mut Work, id: &ListingId, accept: bool) {
         let Some(location) = id.key.location() else { return };
-        let Some(erp) = self.data.channels.get(id.channel()) else { return };
         let level = self.data.level(&id.sku, location).unwrap_or_default();
         let Some(mut compared) = level.compared.map(|compared| *compared) else { return };
-        let (before, through) = (compared.offset(), overdue_through(erp, work.stamp.now));
+        let (before, through) = (compared.offset(), self.overdue_through(&id.sku, &compared));
         let (overdue, is_lasting) = (compared.pending_through(through), compared.is_listed);
         if is_lasting {
             compared.end_pending(through);
@@ -343,7 +380,7 @@ impl Engine {
         };
         // The next reading corrects a level that is at its bounds.
         let _ = self.record_difference(work, &movement);
-        let lasting = self.data.lasting_drift(&compared);
+        let lasting = self.lasting_drift(&id.sku, &compared);
         self.data.put_drift(id, lasting, work.stamp.now);
         compared.units -= change.floor();
         (compared.is_listed, compared.is_disputed) = (lasting != 0, accept && compared.units != 0);

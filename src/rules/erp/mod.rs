@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `master` | sets levels to the stock of an ERP that gets no pushes |
 //! | `pending` | the shipments that such an ERP has not booked yet |
+//! | `inherited` | finds those from before a level followed |
 //! | `comparison` | compares the stock of any other ERP with the ledger's, and takes its counts |
 //! | `free` | takes units off sale that the ERP does not call free, and announces its purchase orders |
 //! | `order` | what an ERP says about an order besides its lines: its shipments, and whose copy it is |
@@ -15,6 +16,7 @@ mod comparison;
 mod database;
 mod delivery;
 mod free;
+mod inherited;
 mod master;
 mod one_sided;
 mod order;

@@ -30,6 +30,15 @@ fn totals<'a>(lines: impl IntoIterator<Item = &'a DeliveryLine>) -> Totals {
     totals
 }
 
+/// Returns true if the ERP has cancelled all its orders of a sale, and picked goods are still in the warehouse. The
+/// transfer that puts these back need not name the sale, so no return may follow.
+fn is_stopped_in_erp(sale: &[(OrderId, Order)]) -> bool {
+    let in_erp = || sale.iter().filter_map(|(_, order)| Some((order, order.erp.as_deref()?)));
+    let is_empty = |order: &Order| order.lines.values().all(|line| line.quantity == 0);
+    in_erp().any(|(_, erp)| erp.is_cancelled_after_picking)
+        && in_erp().all(|(order, erp)| erp.is_cancelled_after_picking || is_empty(order))
+}
+
 impl Engine {
     /// Sets [`Order::unmatched`] for the orders of one sale. The order with the delivery gets it, or else the original.
     pub(crate) fn compare_sides(&self, orders: &mut [(OrderId, Order)]) {
@@ -59,7 +68,7 @@ impl Engine {
             Some(delivery) if !is_copied => delivery.due.clone(),
             _ => requested_by(data, order),
         };
-        let is_cancelled = requested.is_empty();
+        let is_only_cancelled_here = requested.is_empty() && !is_stopped_in_erp(sale);
         // The ERP has no services, and no goods at locations that it lacks.
         let lines = || in_erp().flat_map(|order| order.lines.values());
         let skus: BTreeSet<String> =
@@ -111,7 +120,7 @@ impl Engine {
         let lacking = total(|[requested, shipped], [has, _]| requested - has.max(shipped), &has);
         // A connector's copy may have other lines than its original, so only a whole cancellation counts.
         let events = [
-            (OneSided::CancelledInShop, surplus, !is_copied || is_cancelled),
+            (OneSided::CancelledInShop, surplus, !is_copied || is_only_cancelled_here),
             (OneSided::ShippedInErp, shipped, true),
             (
                 OneSided::CancelledInErp,

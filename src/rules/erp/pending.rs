@@ -10,13 +10,21 @@ use alloc::vec::Vec;
 use stored::erp::master::PendingShipment;
 
 use crate::ledger::{Comparison, MovementKind};
+use crate::limits::DAY_MS;
 use crate::machine::Engine;
 use crate::order::{Order, OrderId, OrderLine, OrderSet};
 use crate::stock::booking::NewMovement;
 use crate::{Amount, Id, Millis};
 
-/// The stock on hand of followed levels, by SKU and location.
-pub(crate) type FollowedLevels = BTreeMap<(String, Id), Amount>;
+/// A followed level before a sale is settled.
+pub(crate) struct LevelBefore {
+    on_hand: Amount,
+    /// The sale's part of the unclaimed shipments.
+    claim: Amount,
+}
+
+/// Followed levels by SKU and location.
+pub(crate) type FollowedLevels = BTreeMap<(String, Id), LevelBefore>;
 
 /// The amount of a SKU in some units of a line, of which the first may have left as other goods.
 fn amount_in(line: &OrderLine, sku: &str, units: i64) -> Amount {
@@ -29,7 +37,7 @@ fn amount_in(line: &OrderLine, sku: &str, units: i64) -> Amount {
 }
 
 /// The amount of a SKU that a sale has shipped in the ledger, and not in the ERP.
-fn unbooked(sale: &[(OrderId, Order)], sku: &str) -> Amount {
+pub(super) fn unbooked(sale: &[(OrderId, Order)], sku: &str) -> Amount {
     let [mut in_ledger, mut in_erp, mut wanted] = [Amount::ZERO; 3];
     for (_, order) in sale {
         for line in order.lines.values() {
@@ -83,6 +91,23 @@ impl Engine {
         own.map(|shipment| shipment.amount).sum()
     }
 
+    /// The time up to which the pending shipments of a SKU's level are overdue. Late delivery orders have their own
+    /// conditions, so it ends before the first shipment that awaits one.
+    pub(super) fn overdue_through(&self, sku: &str, compared: &Comparison) -> Millis {
+        let mut through = self.data.now.saturating_sub(DAY_MS);
+        let erp = self.data.channels.get(compared.channel.as_str());
+        if erp.is_some_and(|erp| erp.erp.delivers) && compared.pending_through(through) > 0 {
+            for previous in self.data.history_names(sku) {
+                for (id, order) in self.orders_in(OrderSet::UndeliveredOf(previous.name.as_str())) {
+                    let sale = self.data.stored_sale(id, &order.get().same_sale);
+                    let all = sale.iter().flat_map(|(_, order)| &order.pending_shipments);
+                    through = all.map(|one| one.at.saturating_sub(1)).fold(through, Millis::min);
+                }
+            }
+        }
+        through
+    }
+
     /// Makes the readings of a level that began earlier stale.
     pub(crate) fn record_master_move(&mut self, level: (&str, &str)) {
         let now = self.data.now;
@@ -99,7 +124,7 @@ impl Engine {
         let at = movement.occurred.map_or(self.data.now, |at| at.min(self.data.now));
         for (sku, amount) in movement.amounts() {
             for location in movement.to_location.into_iter().chain([movement.location]) {
-                let Some(master) = self.data.master_of(sku, location) else { continue };
+                let Some(master) = self.data.followed_erp(sku, location) else { continue };
                 if movement.is_reported && movement.channel == Some(master.as_str()) {
                     self.record_master_move((sku, location));
                     continue;
@@ -116,24 +141,27 @@ impl Engine {
     }
 
     /// The followed levels of the goods in an order's sale.
-    pub(crate) fn followed_levels(&self, order: &Order) -> FollowedLevels {
+    pub(crate) fn followed_levels(&self, id: &OrderId, order: &Order) -> FollowedLevels {
         let mut levels = FollowedLevels::new();
         if !self.has_master() {
             return levels;
         }
         let copies: Vec<Order> = order.same_sale.iter().filter_map(|id| self.order(id)).collect();
-        for order in copies.iter().chain([order]) {
-            let others = order.lines.values().flat_map(|line| &line.other_goods);
-            let goods = order.lines.values().flat_map(OrderLine::takes);
+        for member in copies.iter().chain([order]) {
+            let others = member.lines.values().flat_map(|line| &line.other_goods);
+            let goods = member.lines.values().flat_map(OrderLine::takes);
             let goods = goods.chain(others.flat_map(stored::order::goods::OtherGoods::takes));
-            let pending = order.pending_shipments.iter().map(|shipment| shipment.sku.clone());
+            let pending = member.pending_shipments.iter().map(|shipment| shipment.sku.clone());
             for sku in goods.map(|(sku, _)| sku).chain(pending) {
                 let sku = self.data.current_sku(&sku);
                 let all =
                     self.data.stock.get(sku).into_iter().flat_map(|stock| stock.levels.iter());
                 let followed = all.filter(|(_, level)| level.followed().is_some());
-                levels
-                    .extend(followed.map(|(at, level)| ((sku.into(), at), level.exact_on_hand())));
+                for (at, level) in followed {
+                    let (on_hand, claim) =
+                        (level.exact_on_hand(), self.unclaimed_part(id, order, sku, &at));
+                    levels.insert((sku.into(), at), LevelBefore { on_hand, claim });
+                }
             }
         }
         levels
@@ -153,8 +181,11 @@ impl Engine {
             shipment.sku = self.data.current_sku(&shipment.sku).into();
         }
         for ((sku, location), before) in before {
+            if before.claim > 0 {
+                pending.extend(self.take_unclaimed(sku, location, before.claim));
+            }
             let amount =
-                *before - self.data.level(sku, location).unwrap_or_default().exact_on_hand();
+                before.on_hand - self.data.level(sku, location).unwrap_or_default().exact_on_hand();
             if amount != 0 && is_by_erp {
                 self.record_master_move((sku, location));
             }
@@ -185,6 +216,25 @@ impl Engine {
                 self.put_order(id, &order);
             }
         }
+    }
+
+    /// Makes a sale's pending shipment of a part of the unclaimed ones.
+    fn take_unclaimed(
+        &mut self,
+        sku: &str,
+        location: &str,
+        amount: Amount,
+    ) -> Option<PendingShipment> {
+        self.change_followed((sku, location), |compared| {
+            let followed = compared.followed.get_or_insert_default();
+            followed.unclaimed -= amount;
+            PendingShipment {
+                sku: sku.into(),
+                location: location.into(),
+                amount,
+                at: followed.unclaimed_at,
+            }
+        })
     }
 
     /// Takes an amount off some pending shipments, oldest first.

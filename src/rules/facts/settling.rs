@@ -70,7 +70,7 @@ impl Engine {
         happened: Option<Millis>,
     ) -> Result<(), NotApplied> {
         let may_free_unfound = order.has_unfound() || !order.same_sale.is_empty();
-        let followed = self.followed_levels(&order);
+        let followed = self.followed_levels(&order_id, &order);
         let outcome = self.settle_sale(work, context, (order_id.clone(), order), lines, happened);
         if !followed.is_empty() {
             self.track_pending(&order_id, &followed, context.cause.received.min(work.stamp.now));

@@ -38,6 +38,8 @@ pub enum OrderSet<'a> {
     OneSided,
     /// Orders with copies and a [pending shipment](Order::pending_shipments) of this SKU.
     PendingOf(&'a str),
+    /// Orders that have shipped this SKU, and whose delivery is due or waits. The SKU may have been renamed since.
+    UndeliveredOf(&'a str),
     /// Orders with committed units that a sum of a channel has drawn from a location.
     Drawn {
         channel: &'a str,
@@ -72,6 +74,7 @@ impl OrderSet<'_> {
             Self::OneSided => (7, ""),
             Self::OpenAtChannel(name) => (8, name),
             Self::PendingOf(sku) => (9, sku),
+            Self::UndeliveredOf(sku) => (10, sku),
             Self::Drawn { channel, site, sku, location } => {
                 return hash_of(&[channel, site, sku, location]);
             }
@@ -136,6 +139,10 @@ fn sets(channel: &str, order: &Order) -> BTreeSet<u64> {
     if let Some(delivery) = &order.delivery {
         sets.extend(delivery.is_due().then(|| OrderSet::Undelivered.hash()));
         sets.extend(delivery.waits.as_ref().map(|_| OrderSet::DeliveryWaits.hash()));
+        if delivery.is_due() || delivery.waits.is_some() {
+            let shipped = delivery.due.iter().filter(|line| line.shipped > 0);
+            sets.extend(shipped.map(|line| OrderSet::UndeliveredOf(&line.sku).hash()));
+        }
     }
     for line in order.lines.values().filter(|line| line.open(order.complete_version) > 0) {
         let skus = line.sku.iter().chain(line.parts.iter().map(|(part, _)| part));

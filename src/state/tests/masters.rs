@@ -2,10 +2,12 @@
 
 use proptest::prelude::*;
 
+use crate::common::erp::one_sided;
 use crate::common::{cases, counted};
 use crate::free_stock::Warehouse;
 
 const DELIVERY: &str = "sale stockraft/shop/1 NOW delivery of=1 from=shop L1=MUG*3";
+const COPY: &str = "sale S1 NOW marked of=1 ordered:MUG*3 L1=MUG*3";
 
 impl Warehouse {
     #[track_caller]
@@ -146,6 +148,155 @@ fn the_upgrade_keeps_rejections_and_shipments_and_lists_what_it_replaces() {
     disputed(&["sale MUG 3", "fulfilment MUG 3"]).play("upgrade").poll(row).has(17, 17).lists(&[]);
     let came_back = ["wait 1m", "sale MUG 3", "fulfilment MUG 3", "receipt MUG 3"];
     disputed(&came_back).play("upgrade").poll(row).has(20, 20).lists(&[]);
+}
+
+// They went back on sale until their delivery existed, or stayed deducted after the ERP had shipped them too.
+#[test]
+fn a_shipment_that_is_pending_at_the_upgrade_counts_once() {
+    for (copy, delivers) in [(DELIVERY, true), (COPY, false)] {
+        // The ERP gets the order before the shipment, before the upgrade, after it, or only as a shipped one.
+        for arrival in 0..4 {
+            let mut erp = Warehouse::of_release_0_4();
+            if delivers {
+                erp.tell("erp", "delivers");
+            }
+            let step = |erp: &mut Warehouse, n: i32| {
+                if n == arrival {
+                    erp.tell("erp", copy);
+                }
+                erp.poll(if n < arrival { "MUG*20 free=20" } else { "MUG*20 free=17" });
+            };
+            step(erp.tell("shop", "order 1 NOW L1=MUG*3"), 0);
+            step(erp.tell("shop", "order 1 NOW L1=MUG*3+shipped:3"), 1);
+            erp.play("upgrade").poll(if arrival > 1 { "MUG*20 free=20" } else { "MUG*20 free=17" });
+            step(erp.has(17, 17).lists(&[]), 2);
+            erp.has(17, 17).tell("erp", &format!("{copy} out:M1=L1*3"));
+            erp.poll("MUG*17 free=17").has(17, 17).lists(&[]);
+        }
+    }
+}
+
+#[test]
+fn shipments_stay_pending_while_their_product_is_gone() {
+    let mut erp = Warehouse::new();
+    erp.tell("erp", "delivers").tell("shop", "order 1 NOW L1=MUG*3+shipped:3");
+    erp.tell("erp", "unreported MUG").tell("shop", "order 2 NOW L1=MUG*2+shipped:2");
+    erp.play("sale MUG 1").play("fulfilment MUG 1").poll("MUG*20 free=20").has(14, 14).lists(&[]);
+    assert!(erp.0.state.data().master_of("MUG", "main").is_some());
+    erp.tell("erp", &format!("{DELIVERY} out:M1=L1*3")).poll("MUG*17 free=17").has(14, 14);
+}
+
+// No backlog reports a shipment that gets no delivery order.
+#[test]
+fn a_shipment_without_a_delivery_order_becomes_overdue() {
+    let mut erp = Warehouse::new();
+    erp.tell("erp", "delivers").play("sale MUG 2").play("fulfilment MUG 2").play("wait 1m");
+    erp.tell("shop", "order 1 NOW L1=MUG*3+shipped:3").play("wait 25h");
+    erp.poll("MUG*20 free=20").has(15, 15).lists(&[2]).decide("accept").has(17, 17).lists(&[]);
+}
+
+#[test]
+fn closing_a_till_session_changes_no_offer() {
+    let shipped = || {
+        let mut erp = Warehouse::new();
+        erp.poll("MUG*20 free=13 held:pos.session/4=POS*5 held:M9=MO1*2").has(20, 13);
+        erp.moved("M1/sale", "sale", 5, "").moved("M1", "fulfilment", 5, "").has(15, 13);
+        erp
+    };
+    shipped().poll("MUG*15 free=13 held:M9=MO1*2").has(15, 13);
+    // It was another shipment, and the session is still open.
+    shipped().poll("MUG*15 free=8 held:pos.session/4=POS*5 held:M9=MO1*2").has(15, 8);
+}
+
+#[test]
+fn an_order_that_both_sides_cancel_after_picking_is_not_one_sided() {
+    let (mut erp, picked) = (Warehouse::new(), format!("{COPY} out:M1=L1*3"));
+    erp.tell("shop", "order 1 NOW L1=MUG*3")
+        .tell("erp", &picked)
+        .tell("shop", "order 1 NOW L1=MUG*0");
+    assert_eq!(one_sided(erp.0.state.data()), "shop 1: CancelledInShop 3\n");
+    erp.tell("erp", &format!("{picked} stopped"));
+    assert_eq!(one_sided(erp.0.state.data()), "none\n");
+}
+
+// The movement of reserved units and the reading that misses their reservation come in either order.
+#[test]
+fn reserved_units_that_leave_change_no_offer() {
+    let reserved = "MUG*20 free=5 held:M1=MO1*15";
+    let mut erp = Warehouse::new();
+    erp.poll(reserved).moved("M1", "adjustment", -15, "").has(5, 5);
+    erp.tell("erp", &format!("free v1s {reserved}")).has(5, 5);
+    let mut erp = Warehouse::new();
+    erp.poll(reserved).poll("MUG*5 free=5 changing").has(20, 5);
+    erp.moved("M1", "adjustment", -15, "").has(5, 5).poll("MUG*5 free=5").has(5, 5);
+}
+
+#[test]
+fn an_order_that_crossed_a_reading_counts_once_and_an_unknown_one_is_named() {
+    let mut erp = Warehouse::new();
+    erp.poll("MUG*20 free=5 changing").has(20, 5).tell("erp", "sale S1 NOW L1=MUG*15").has(20, 5);
+    erp.poll("MUG*20 free=5").has(20, 5).poll("MUG*20 free=1").has(20, 1);
+    assert_eq!(erp.0.state.data().level("MUG", "main").unwrap().erp.unwrap().unexplained(), 4);
+}
+
+// Two moves of 2.5 take 4 whole units and one more, beside a pending shipment.
+#[test]
+fn readings_add_the_parts_of_units() {
+    let mut erp = Warehouse::new();
+    erp.play("sale MUG 3").play("fulfilment MUG 3");
+    for (id, left, units) in [("M1", "17.5", 14), ("M2", "15", 12)] {
+        erp.moved(id, "adjustment", -2, "").tell("erp", &format!("rounded {id}/r MUG"));
+        erp.poll(&format!("MUG*{left} free={left}")).has(units, units).lists(&[]);
+    }
+}
+
+#[test]
+fn a_purchase_order_arrives_in_parts_and_is_not_announced_again() {
+    let ordered = "MUG*20 free=20 due:M1=PO*30";
+    let mut erp = Warehouse::new();
+    erp.play("incoming MUG 7").poll(ordered).expects(37).moved("M1", "receipt", 20, "ref=PO");
+    erp.has(40, 40).expects(17).poll("MUG*40 free=40 due:M2=PO*10").expects(17);
+    erp.poll("MUG*40 free=40").expects(7);
+    for late in [format!("free v1s {ordered}"), "free NOW MUG*50 free=50 changing".into()] {
+        let mut erp = Warehouse::new();
+        erp.poll(ordered).moved("M1", "receipt", 30, "ref=PO").tell("erp", &late).expects(0);
+        erp.poll("MUG*50 free=50").has(50, 50).expects(0);
+    }
+}
+
+#[test]
+fn a_count_keeps_a_later_shipment_and_takes_a_crossing_receipt_once() {
+    let mut erp = Warehouse::new();
+    erp.tell("shop", "order 1 NOW L1=MUG*5+shipped:5").play("wait 1m");
+    erp.moved("C", "adjustment", -8, "count").play("wait 1m");
+    erp.tell("shop", "order 2 NOW L1=MUG*1+shipped:1").poll("MUG*22 free=22 changing").has(14, 14);
+    erp.moved("M1", "receipt", 10, "").poll("MUG*22 free=22").has(21, 21).lists(&[]);
+}
+
+#[test]
+fn with_pushes_a_difference_is_compared_and_waits_for_a_person() {
+    let disputed = || {
+        let mut erp = Warehouse::new();
+        erp.tell("shop", "order 1 NOW L1=MUG*3+shipped:3").poll("MUG*20 free=20");
+        erp.play("channel erp main kind=odoo").play("wait 4m");
+        erp.poll("MUG*20 free=20").has(17, 17).lists(&[3]);
+        erp
+    };
+    disputed().play("overrule erp").poll("MUG*20 free=20").has(17, 17).lists(&[]);
+    disputed()
+        .decide("accept")
+        .poll("MUG*20 free=20")
+        .poll("MUG*20 free=20")
+        .has(20, 20)
+        .lists(&[]);
+}
+
+#[test]
+fn a_sku_that_becomes_a_kit_loses_its_drift() {
+    let mut erp = Warehouse::new();
+    erp.play("map SET erp=SET").poll("SET*0 free=0").play("receipt SET 1");
+    erp.poll("SET*0 free=0").lists(&[-1]).play("kit SET MUG*2").poll("SET*1 free=1").lists(&[]);
+    assert_eq!(erp.0.state.data().master_of("SET", "main"), None);
 }
 
 proptest! {

@@ -25,6 +25,12 @@ pub struct Followed {
     pub moved_at: Millis,
     /// The time of the newest pending shipment that a count has ended.
     pub ended_through: Millis,
+    /// The pending amount from before the level followed whose orders are unknown. A sale claims its part when the ERP gets it.
+    pub unclaimed: Amount,
+    /// The time under which the level has that amount.
+    pub unclaimed_at: Millis,
+    /// True while the ERP has no product for the level. It is not the level's master meanwhile.
+    pub is_unreported: bool,
 }
 
 /// An order's part of the pending shipments of a level.
@@ -96,6 +102,8 @@ impl Comparison {
     pub fn add_followed(&mut self, more: &Self) {
         let Some((own, theirs)) = self.followed.as_mut().zip(more.followed) else { return };
         own.kept += theirs.kept;
+        own.unclaimed += theirs.unclaimed;
+        own.unclaimed_at = own.unclaimed_at.max(theirs.unclaimed_at);
         own.ended_through = own.ended_through.min(theirs.ended_through);
         for other in &more.others {
             self.add_pending(other.at, -other.units);
@@ -121,8 +129,21 @@ impl Comparison {
         self.followed = Some(Followed { kept, ..Followed::default() });
         (self.rounded, self.is_listed) = (None, false);
         if shipped > 0 && !erp.gets_others() {
-            self.add_pending(newest, shipped);
+            let unclaimed_at = self.add_pending(newest, shipped);
+            self.followed =
+                Some(Followed { kept, unclaimed: shipped, unclaimed_at, ..Followed::default() });
         }
+    }
+
+    /// Drops the deductions that exceed the ledger's `shortage`, beside the shipments of `known` orders: first unclaimed
+    /// shipments, then the part of a rejection that those orders explain.
+    pub fn fit_to_shortage(&mut self, shortage: Amount, known: Amount) {
+        let Some(followed) = self.followed.as_mut() else { return };
+        let excess = (followed.unclaimed + known - followed.kept - shortage).positive();
+        let (at, ended) = (followed.unclaimed_at, excess.min(followed.unclaimed));
+        followed.unclaimed -= ended;
+        followed.kept += (excess - ended).min(known).min(-followed.kept).positive();
+        self.remove_pending(at, ended);
     }
 }
 

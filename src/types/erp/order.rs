@@ -37,6 +37,9 @@ pub struct ErpOrder {
     /// The parts of units that its lines leave out, by the ERP's id of the product.
     #[serde(with = "formats::since_4")]
     pub remainders: BTreeMap<String, LineRemainders>,
+    /// True if it was cancelled after its goods were picked, and none has reached a customer.
+    #[serde(with = "formats::since_5")]
+    pub is_cancelled_after_picking: bool,
 }
 
 /// The sums of the parts of units of some movements. No line books them: they tell how many kits an order has.

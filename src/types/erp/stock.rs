@@ -68,6 +68,11 @@ pub struct OpenMove {
     pub units: i64,
 }
 
+impl OpenMove {
+    /// The start of the id of a till session's sales. Their movement gets another id, and does not name the session.
+    pub const TILL_PREFIX: &str = "pos.session/";
+}
+
 fn sum(moves: &[OpenMove]) -> i64 {
     moves.iter().map(|one| one.units).fold(0, i64::saturating_add)
 }

@@ -182,6 +182,9 @@ impl SaleRecords<'_> {
         let originals = originals(order, self.settings);
         image.erp.order.origin = origin(order, self.settings);
         image.erp.order.has_shipped = !image.erp.moves.is_empty() || moves.iter().any(is_delivered);
+        image.erp.order.is_cancelled_after_picking = text(order, "state") == Some("cancel")
+            && image.erp.order.has_shipped
+            && !moves.iter().any(is_delivered);
         if !originals.is_empty() {
             image.erp.order.ordered = lines.iter().filter_map(ordered).collect();
         }

@@ -68,7 +68,7 @@ pub fn unreported(sku: &str) -> Fact {
 /// `of=1001` names an original, `from=shop` its
 /// channel, and `ordered:MUG*2` the goods as they were ordered. `marked`, `returns` and `delivery` say who made it.
 /// `unfinished` is a delivery whose rest is not given up, and `elsewhere` one that a warehouse outside the ledger has shipped.
-/// `rest:MUG*0.5` is a part of a unit beyond a line, which has left with `shipped`.
+/// `rest:MUG*0.5` is a part of a unit beyond a line, which has left with `shipped`. `stopped` is cancelled after picking.
 pub fn sale(order: &str, version: Millis, words: &[&str]) -> Fact {
     let all = |kind: &'static str| words.iter().filter_map(move |word| word.strip_prefix(kind));
     let one_move = |word: &str, is_return| {
@@ -113,6 +113,7 @@ pub fn sale(order: &str, version: Millis, words: &[&str]) -> Fact {
             || is_shipped,
         remainders: all("rest:").map(amount_of).map(rest).collect(),
         ships_elsewhere: is_elsewhere,
+        is_cancelled_after_picking: words.contains(&"stopped"),
         ordered: all("ordered:").map(|word| image_line(&format!("={word}"))).collect(),
     };
     let source = option(words, "from").unwrap_or_default();

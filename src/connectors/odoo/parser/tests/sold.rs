@@ -280,3 +280,14 @@ fn the_name_of_a_sale_may_be_its_originals_number() {
     let own = traits("S10023");
     assert_eq!((own.originals.len(), own.name.as_deref()), (0, Some("S10023")));
 }
+
+// Its goods go back by a transfer that names no sale, so the order would stay one-sided.
+#[test]
+fn a_sale_that_is_cancelled_after_picking_says_so() {
+    for (state, to, expected) in
+        [("cancel", ELSEWHERE, true), ("sale", ELSEWHERE, false), ("cancel", CUSTOMER, false)]
+    {
+        let read = image(&json!({ "state": state }), &[step("done", (STOCK, to), 5)], &settings());
+        assert_eq!(read.erp.order.is_cancelled_after_picking, expected, "{state} {to}");
+    }
+}
