@@ -164,7 +164,7 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
             vec![action(&accept, "difference", &[drift, yes]), action("The stock is right", "difference", &[drift, no]), goods]
         }
         Action::DecideDrifts => vec![link("Review the changes", "channels/edits", &[channel])],
-        Action::ListDifferences => vec![link("See the differences", "channels/differences", &[channel])],
+        Action::ListDifferences | Action::ListDrifts => vec![link("See the differences", "channels/differences", &[channel])],
         Action::DecideFeed => {
             let since = ("since", item.since.as_deref().unwrap_or_default());
             vec![action("Apply the file", "feed", &[feed, since, yes]), action("Drop it", "feed", &[feed, since, no])]

@@ -532,7 +532,7 @@ codes! {
         "After the upgrade, {levels:stock level} will change to the quantity in {channel}: {products}.",
         "If the stock here is right, correct it in {channel}, or reject its drift.",
         "`stockraft channel compare CHANNEL` shows each change.";
-    ErpReplaced = erp_replaced(channel, levels): ShopWarning, Info, ListDifferences,
+    ErpReplaced = erp_replaced(channel, levels): ShopWarning, Info, ListDrifts,
         "{channel} has replaced the quantity of {levels:stock level}, or differs from it. The list of drifts has each.", "";
     ErpLacksShipments = erp_lacks_shipments(channel): Difference, Warning, ListDifferences,
         "{channel} still has units that shops shipped more than a day ago. They stay deducted here.",

@@ -57,6 +57,7 @@ async fn only_a_rejection_outlasts_the_next_reading() {
         follows_with(node, 30).await;
     }
     assert!(say(node, "drift list").await.unwrap().contains("changed the stock here by -5"));
+    assert!(node.get("/v1/channels/erp").await.to_string().contains("list_drifts"));
     say(node, "drift reject --channel erp --yes").await.unwrap();
     follows_with(node, 35).await;
     assert!(differences(node).await.is_empty());
