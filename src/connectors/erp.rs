@@ -42,6 +42,9 @@ pub trait Erp: ErpPages + Send + Sync {
     /// The stock of some products.
     async fn stock(&self, selection: &StockSelection) -> Result<StockPage, ApiError>;
 
+    /// The codes on a page of all products. This takes one call.
+    async fn codes(&self, after: Option<u64>, size: usize) -> Result<ProductCodes, ApiError>;
+
     /// All kits.
     async fn kits(&self) -> Result<Vec<Kit>, ApiError>;
 
@@ -82,6 +85,8 @@ pub struct Probe {
     pub records: Vec<ChangedRecord>,
     /// The next marks, if the marked movements were found.
     pub marks: Option<RecordMarks>,
+    /// False if the ERP's setup has no use for the list, so that it was not requested.
+    pub is_used: bool,
 }
 
 /// A record that a probe lists.
@@ -122,6 +127,15 @@ pub struct StockPage {
     pub products: BTreeMap<u64, ProductStock>,
     /// The readings of their listings, and the records that cannot be parsed.
     pub records: Vec<PolledRecord>,
+    /// The id after which the next page begins.
+    pub next: Option<u64>,
+}
+
+/// The codes of some products.
+#[derive(Clone, Debug)]
+pub struct ProductCodes {
+    /// The products that keep stock, by id, each with its code.
+    pub products: BTreeMap<u64, Option<String>>,
     /// The id after which the next page begins.
     pub next: Option<u64>,
 }

@@ -19,7 +19,7 @@ use super::probe::sale_lines;
 use super::records::{DELIVERIES, SALES, records, since};
 use super::{Odoo, named};
 use crate::api::ApiError;
-use crate::erp::{ChangedRecord, StockPage, StockSelection};
+use crate::erp::{ChangedRecord, ProductCodes, StockPage, StockSelection};
 use crate::odoo::parser::deliveries::{self, Delivery};
 use crate::odoo::parser::sales::{self, Sale};
 use crate::odoo::parser::{MOVE_ID, MoveSettings, kits, names_new_location, poll, stock};
@@ -165,15 +165,32 @@ impl OdooErp {
         Ok(found)
     }
 
-    /// The stock of some products.
-    pub(super) async fn stock(&self, selection: &StockSelection) -> Result<StockPage, ApiError> {
+    /// Some products, and the id after which the next page begins.
+    async fn products(&self, selection: &StockSelection) -> Result<(Bytes, Option<u64>), ApiError> {
         let listed = self.odoo.products(selection).await?;
         let next: Option<u64> = listed.next.and_then(|id| id.parse().ok());
         if matches!(selection, StockSelection::Page { after, .. } if next.is_some() && next <= *after)
         {
             return Err(ApiError::Unusable("a page of products repeats an earlier one".into()));
         }
-        let lists = self.odoo.stock_lists(&self.settings, listed.body).await?;
+        Ok((listed.body, next))
+    }
+
+    /// The codes on a page of all products.
+    pub(super) async fn codes(
+        &self,
+        after: Option<u64>,
+        size: usize,
+    ) -> Result<ProductCodes, ApiError> {
+        let (body, next) = self.products(&StockSelection::Page { after, size }).await?;
+        let products = stock::codes(&records(&body)?).map_err(ApiError::Unreadable)?;
+        Ok(ProductCodes { products, next })
+    }
+
+    /// The stock of some products.
+    pub(super) async fn stock(&self, selection: &StockSelection) -> Result<StockPage, ApiError> {
+        let (products, next) = self.products(selection).await?;
+        let lists = self.odoo.stock_lists(&self.settings, products).await?;
         let read = stock::read(&lists, &self.settings).map_err(ApiError::Unreadable)?;
         let mut page = StockPage { next, ..StockPage::default() };
         for record in read.records {

@@ -49,16 +49,18 @@ impl OdooErp {
                 (self.all_pages("product.product", &[recent], &fields).await?, "id", None)
             }
             ProbedList::TillSales => {
-                let lines = self.odoo.changed_till_lines(since_ms).await?.into_iter();
+                let lines = self.odoo.changed_till_lines(since_ms).await?;
+                let is_used = lines.is_some();
                 let line =
                     |(id, products)| ChangedRecord { id, products, ..ChangedRecord::default() };
-                return Ok(Probe { records: lines.map(line).collect(), marks: None });
+                let records = lines.into_iter().flatten().map(line).collect();
+                return Ok(Probe { records, marks: None, is_used });
             }
         };
         let all = found.into_iter().filter_map(|record| changed(record, product_field));
         // The marked moves are listed at any age.
         let all = all.filter(|record| record.written.is_some_and(|at| at + SECOND_MS > since_ms));
-        Ok(Probe { records: all.collect(), marks })
+        Ok(Probe { records: all.collect(), marks, is_used: true })
     }
 
     /// Completes the marks of a probe. Sales need a check of their own, if some of the changed moves have one.

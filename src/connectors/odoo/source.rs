@@ -14,7 +14,8 @@ use crate::OrderSource;
 use crate::api::ApiError;
 use crate::connect::{Subscribing, Subscriptions};
 use crate::erp::{
-    ChangedRecord, Delivered, DeliveryPlan, Erp, Probe, ProbedList, StockPage, StockSelection,
+    ChangedRecord, Delivered, DeliveryPlan, Erp, Probe, ProbedList, ProductCodes, StockPage,
+    StockSelection,
 };
 use crate::places::ListedPlace;
 use crate::settings::ChannelConfig;
@@ -96,6 +97,10 @@ impl Erp for OdooSource {
 
     async fn stock(&self, selection: &StockSelection) -> Result<StockPage, ApiError> {
         self.0.stock(selection).await
+    }
+
+    async fn codes(&self, after: Option<u64>, size: usize) -> Result<ProductCodes, ApiError> {
+        self.0.codes(after, size).await
     }
 
     async fn kits(&self) -> Result<Vec<Kit>, ApiError> {

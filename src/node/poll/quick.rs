@@ -148,6 +148,8 @@ pub(super) struct QuickPolls {
     after_failure: Duration,
     /// Least time between polls since the channel limited them. It shrinks with each answer.
     after_limit: Duration,
+    /// Least time between polls that an ERP asks for, unless `poll.quick` is set.
+    erp_interval_min: Duration,
     /// Unreadable webhooks before the last quick poll.
     unreadable: u64,
     /// The failed polls of either sort.
@@ -179,6 +181,7 @@ impl QuickPolls {
             changed: None,
             after_failure: Duration::ZERO,
             after_limit: Duration::ZERO,
+            erp_interval_min: Duration::ZERO,
             unreadable,
             streak: FailureStreak::default(),
         }
@@ -258,6 +261,7 @@ impl QuickPolls {
         let bounds = [
             (took * if sells { SELLING_PARTS } else { IDLE_PARTS }, "the channel responds slowly"),
             (allowed.interval_min(), "the channel's rate allows no more"),
+            (self.erp_interval_min, "it is idle, and its tills take a second call"),
             (self.after_limit, "the channel limited the calls"),
             (self.after_failure, "the last poll failed"),
         ];
@@ -336,7 +340,11 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         };
         let stored = if let Some((erp, erp_polls)) = self.source.erp().zip(erp_polls) {
             round.committed = cluster_now;
-            Box::pin(self.poll_erp(erp, erp_polls, &mut round)).await.map(|()| true)
+            let outcome = Box::pin(self.poll_erp(erp, erp_polls, &mut round)).await;
+            if self.channel.poll.quick.is_none() {
+                polls.erp_interval_min = erp_polls.interval_min();
+            }
+            outcome.map(|()| true)
         } else {
             let requested_at = Instant::now();
             let page = self.source.recent_changes(round.from, round.page.as_deref()).await;

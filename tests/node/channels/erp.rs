@@ -184,7 +184,21 @@ struct ProxiedOdoo {
     proxy: Fake,
     /// True while the key sees no quants.
     is_blind: Arc<AtomicBool>,
+    /// True while it has tills without sales, and full polls fail before they reach the stock.
+    is_stalled: Arc<AtomicBool>,
     cluster: Cluster,
+}
+
+/// The body with which a stalled Odoo responds, if it is not the usual one.
+fn stalled_response(asked: &FakeRequest) -> Option<&'static str> {
+    Some(match asked.target.strip_prefix("/json/2/")? {
+        "res.company/fields_get" => r#"{"point_of_sale_update_stock_quantities":{}}"#,
+        "pos.order/fields_get" => "{}",
+        "res.company/search_read" | "pos.session/search_read" => r#"[{"id":1}]"#,
+        "pos.order.line/search_read" => "[]",
+        "stock.move/search_read" if asked.json()["domain"][0][1] == "=like" => "no list",
+        _ => return None,
+    })
 }
 
 impl ProxiedOdoo {
@@ -194,11 +208,14 @@ impl ProxiedOdoo {
         let sender = SimulatedShop::start(options).await.unwrap();
         let is_blind = Arc::new(AtomicBool::new(false));
         let (address, hides) = (sender.address(), Arc::clone(&is_blind));
+        let is_stalled = Arc::new(AtomicBool::new(false));
+        let stalls = Arc::clone(&is_stalled);
         let proxy = Fake::start(move |asked: FakeRequest| {
+            let body = if stalls.load(Ordering::SeqCst) { stalled_response(&asked) } else { None };
             let is_hidden = hides.load(Ordering::SeqCst) && asked.target.contains("stock.quant");
             async move {
-                if is_hidden {
-                    return reply_with(200, "[]");
+                if let Some(body) = body.or(is_hidden.then_some("[]")) {
+                    return reply_with(200, body);
                 }
                 let headers = [("authorization", asked.header("authorization"))];
                 let (method, body) = (asked.method.as_str(), asked.body.clone());
@@ -216,7 +233,7 @@ impl ProxiedOdoo {
         let listings = json!({ "listings": [{ "sku": "MUG", "channel": "erp", "id": "93" }] });
         assert_eq!(cluster.nodes[0].post("/v1/listings", &listings).await.status, 200);
         reaches(&cluster.nodes[0], "on_hand", 30).await;
-        Self { sender, proxy, is_blind, cluster }
+        Self { sender, proxy, is_blind, is_stalled, cluster }
     }
 }
 
@@ -239,10 +256,36 @@ async fn changes_are_followed_between_full_polls_and_an_idle_poll_is_one_call() 
     sender.shutdown().await;
 }
 
+// Stock waited for a whole full poll, and tills were probed only every 30 seconds until they had sold.
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_restart_changes_and_tills_do_not_wait_for_a_full_poll() {
+    let ProxiedOdoo { sender, proxy, is_stalled, mut cluster, .. } =
+        ProxiedOdoo::start("poll = { quick = \"1s\" }\n").await;
+    let node = &mut cluster.nodes[0];
+    sender.shift(MoveKind::Receipt, "MUG", 1).unwrap();
+    reaches(node, "on_hand", 31).await;
+    node.stop().await;
+    is_stalled.store(true, Ordering::SeqCst);
+    // Only a reading takes a count.
+    count(&sender, 17.0).await;
+    node.start().await;
+    reaches(node, "on_hand", 17).await;
+    let is_till_probe = |asked: &FakeRequest| {
+        asked.target.contains("pos.order.line/")
+            && asked.json()["domain"][0][0] == "order_id.write_date"
+    };
+    until_true("two polls in a row probe the tills", async || {
+        proxy.asked().windows(3).any(|calls| is_till_probe(&calls[0]) && is_till_probe(&calls[2]))
+    })
+    .await;
+    node.stop().await;
+    sender.shutdown().await;
+}
+
 // A record rule hides quants without an error. Following that would empty all shops.
 #[tokio::test(flavor = "multi_thread")]
 async fn vanished_stock_is_held_until_it_returns_or_is_confirmed() {
-    let ProxiedOdoo { sender, proxy: _proxy, is_blind, mut cluster } =
+    let ProxiedOdoo { sender, proxy: _proxy, is_blind, mut cluster, .. } =
         ProxiedOdoo::start("poll = { every = \"1s\" }\n").await;
     let node = &mut cluster.nodes[0];
     let is_held =

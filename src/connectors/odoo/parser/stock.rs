@@ -125,7 +125,7 @@ pub fn read<T: AsRef<[u8]>>(
     let locations: BTreeSet<&String> = settings.locations.values().collect();
     let mut rows = Vec::new();
     for product in list(&lists.products)?.iter().filter(|one| is_storable(one)) {
-        let (id, sku) = (id(product)?, json::sku(text(product, "default_code")).ok().flatten());
+        let (id, sku) = id_and_code(product)?;
         let is_archived = product.get("active") == Some(&Value::Bool(false));
         for location in &locations {
             let stock = places.remove(&(id, location.as_str())).unwrap_or_default();
@@ -139,6 +139,15 @@ pub fn read<T: AsRef<[u8]>>(
     let raw = lists.products.as_ref().to_vec();
     page.records.push(PolledRecord { topic: TOPIC, raw, understood });
     Ok(page)
+}
+
+/// The codes of those products that keep stock, by id.
+pub(crate) fn codes(products: &[Value]) -> Result<BTreeMap<u64, Option<String>>, String> {
+    products.iter().filter(|one| is_storable(one)).map(id_and_code).collect()
+}
+
+fn id_and_code(product: &Value) -> Result<(u64, Option<String>), String> {
+    Ok((id(product)?, json::sku(text(product, "default_code")).ok().flatten()))
 }
 
 /// The product of a record, and the ledger's location in one of its fields; `None` if that lies outside of the ledger.
@@ -254,7 +263,8 @@ impl<'a> PlaceStock<'a> {
 
     /// Adds the sales of a till's session as a reservation.
     fn sell(&mut self, sale: &TillSale) {
-        let (id, sold) = (format!("pos.session/{}", sale.session), bounded(sale.units));
+        let (id, sold) =
+            (format!("{}{}", OpenMove::TILL_PREFIX, sale.session), bounded(sale.units));
         let (reference, units) = (sale.reference.clone(), sold.floor());
         self.reservations.extend((units > 0).then_some(OpenMove { id, reference, units }));
         self.other += sold.remainder();

@@ -60,26 +60,27 @@ impl Odoo {
 
     /// The products whose stock each pending line takes, by the line's id, for the orders that changed since a time.
     ///
-    /// A paid line does not change, so only a new id is news. This takes one call, or none if no till defers its stock.
+    /// A paid line does not change, so only a new id is news. This takes one call. Returns `None` without one if no
+    /// readable till defers its stock.
     pub(super) async fn changed_till_lines(
         &self,
         since_ms: u64,
-    ) -> Result<BTreeMap<u64, BTreeSet<u64>>, ApiError> {
+    ) -> Result<Option<BTreeMap<u64, BTreeSet<u64>>>, ApiError> {
         if !self.reads_tills().await? {
-            return Ok(BTreeMap::new());
+            return Ok(None);
         }
         // A payment changes the order, and not always its lines.
         let changed = json!(["order_id.write_date", ">=", since(since_ms)]);
         let lines = records(&self.pending_lines(changed).await?)?;
         if lines.is_empty() {
-            return Ok(BTreeMap::new());
+            return Ok(Some(BTreeMap::new()));
         }
         let kits = self.cached_kits().await?;
         let products = |line: &Value| {
             let taken = parts(id(line.get("product_id")?)?, &kits);
             Some((id(line.get("id")?)?, taken.into_keys().collect::<BTreeSet<u64>>()))
         };
-        Ok(lines.iter().filter_map(products).collect())
+        Ok(Some(lines.iter().filter_map(products).collect()))
     }
 
     /// The pending lines that sell some products, or kits that contain them.

@@ -80,7 +80,8 @@ async fn only_readable_deferred_tills_cost_calls() {
         free_units(&odoo).await;
         let before = fake.asked().len();
         assert_eq!(odoo.hides_till_sales().await, Ok(till == Till::Denied));
-        assert_eq!(odoo.changed_till_lines(0).await.unwrap().len(), calls);
+        let lines = odoo.changed_till_lines(0).await.unwrap();
+        assert_eq!(lines.as_ref().map(BTreeMap::len), (calls > 0).then_some(1));
         assert_eq!(fake.asked().len() - before, calls);
         free_units(&odoo).await;
         assert_eq!(fake.asked().len() - before, 2 + 3 * calls);

@@ -8,6 +8,8 @@
 //! A full poll is the safety net. It also lists the orders since the cursor, and step 3 reads the next page of all
 //! products. It reads all pages after a start, on request, and if `poll.every` is set.
 //!
+//! Changes do not wait for that. After a restart, a list of the products' codes tells which of them share a SKU.
+//!
 //! | module | job |
 //! | --- | --- |
 //! | `window` | the overlap of probes, and the changes that are known |
@@ -50,14 +52,28 @@ const PAGE_MAX: usize = 2_000;
 const PAGE_MIN: usize = 125;
 /// Time between two batches of the changes that this cluster caused: its deliveries, and movements in the ledger.
 const BATCH_EVERY: Duration = Duration::from_secs(10);
-/// The lists that change without a stock movement, each with the time between its probes.
+/// The lists that change without a stock movement, each with the time between its probes. Each poll probes tills that
+/// are in use.
 const SIDE_LISTS: [(ProbedList, Millis); 3] = [
     (ProbedList::TillSales, 30 * SECOND_MS),
     (ProbedList::Products, MINUTE_MS),
     (ProbedList::Quantities, MINUTE_MS),
 ];
-/// For so long after a till sale, each poll probes the tills.
-const TILL_BUSY_FOR: Duration = Duration::from_secs(30 * 60);
+/// The time without a change after which an ERP is idle.
+const IDLE_AFTER: Duration = Duration::from_secs(60);
+/// Time between the polls of an idle ERP with tills, which take two calls each. It keeps all calls within 40 a minute,
+/// and the first sale within 5 seconds.
+const IDLE_WITH_TILLS: Duration = Duration::from_millis(4_100);
+
+/// The progress of listing the codes of all products.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum CodeListing {
+    /// The channel is new. Its stock must wait for the old orders, which only a full poll reads.
+    Skipped,
+    /// The next page begins after this product.
+    After(Option<u64>),
+    Done,
+}
 
 /// The conditions under which readings were made. A change makes them all void.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -75,13 +91,17 @@ pub(super) struct ErpPolls {
     /// The windows of [`SIDE_LISTS`].
     sides: [ProbeWindow; 3],
     stock: StockCache,
+    codes: CodeListing,
     /// The product after which full polls go on.
     after: Option<u64>,
     page_size: usize,
     /// True if the next full poll must read all products.
     pub(super) is_all_requested: bool,
     batch_at: Instant,
-    till_busy_until: Instant,
+    /// True unless the last probe of the tills had none to read.
+    has_tills: bool,
+    /// The time of the last probe that found a movement or a till sale.
+    changed_at: Instant,
     /// Cluster time at the last comparison of the readings with the state.
     checked_at: Millis,
     /// The ledger's SKUs and the catalogue's listings at the last probe of products.
@@ -92,6 +112,24 @@ impl ErpPolls {
     /// Returns true until all products were read once.
     pub(super) const fn needs_full_poll(&self) -> bool {
         !self.stock.is_complete
+    }
+
+    /// Returns true if the products of each SKU are known, so that their sum can be reported.
+    fn knows_products(&self) -> bool {
+        self.stock.is_complete || self.codes == CodeListing::Done
+    }
+
+    /// The least time between quick polls.
+    pub(super) fn interval_min(&self) -> Duration {
+        let is_idle = self.changed_at.elapsed() >= IDLE_AFTER;
+        if self.has_tills && is_idle { IDLE_WITH_TILLS } else { Duration::ZERO }
+    }
+
+    /// Halves the pages after a response that may have been too large.
+    fn fit_pages(&mut self, error: &ApiError) {
+        if matches!(error, ApiError::Unreadable(_) | ApiError::Unreachable(_)) {
+            self.page_size = PAGE_MIN.max(self.page_size / 2);
+        }
     }
 }
 
@@ -134,18 +172,23 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         if polls.as_ref().is_some_and(|polls| polls.basis == basis) {
             return;
         }
-        let PollRound { since, began, .. } = self.begin(0);
+        let PollRound { since, began, is_first, .. } = self.begin(0);
+        let is_new = is_first || self.stage() != Stage::Done;
         *polls = Some(ErpPolls {
             basis,
             moves: ProbeWindow::new(since, overlap),
             had_marks: true,
-            sides: SIDE_LISTS.map(|_| ProbeWindow::new(began, overlap)),
+            sides: SIDE_LISTS.map(|(list, _)| {
+                ProbeWindow::new(if list == ProbedList::TillSales { since } else { began }, overlap)
+            }),
             stock: StockCache::default(),
+            codes: if is_new { CodeListing::Skipped } else { CodeListing::After(None) },
             after: None,
             page_size: PAGE_MAX,
             is_all_requested: false,
             batch_at: Instant::now(),
-            till_busy_until: Instant::now(),
+            has_tills: true,
+            changed_at: Instant::now(),
             checked_at: 0,
             sizes: (0, 0),
         });
@@ -166,10 +209,29 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         self.probe_sides(erp, polls).await?;
         let may_wait = !is_batch_due && polls.stock.stale.is_empty();
         (round.took, round.newest) = self.follow_moves(erp, polls, may_wait).await?;
-        if polls.stock.is_complete && !polls.stock.stale.is_empty() {
+        self.follow_stock(erp, polls, round.committed).await
+    }
+
+    /// Reads and reports the stock of the products that have changed.
+    async fn follow_stock(
+        &self,
+        erp: &dyn Erp,
+        polls: &mut ErpPolls,
+        poll_began: Millis,
+    ) -> Result<(), PollPause> {
+        while let CodeListing::After(after) = polls.codes
+            && !polls.stock.is_complete
+            && !polls.stock.stale.is_empty()
+        {
+            let listed = erp.codes(after, polls.page_size).await;
+            let page = listed.inspect_err(|error| polls.fit_pages(error))?;
+            polls.codes = page.next.map_or(CodeListing::Done, |id| CodeListing::After(Some(id)));
+            polls.stock.add_unread(page.products);
+        }
+        if polls.knows_products() && !polls.stock.stale.is_empty() {
             let products = polls.stock.stale.iter().take(polls.page_size).copied().collect();
             let selection = StockSelection::Products(products);
-            self.read_stock(erp, polls, &selection, round.committed).await?;
+            self.read_stock(erp, polls, &selection, poll_began).await?;
         }
         Ok(self.report_stock(polls).await?)
     }
@@ -183,9 +245,15 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     ) -> Result<bool, PollPause> {
         if round.page.is_none() {
             polls.moves.widen();
+            if polls.needs_full_poll() && polls.codes != CodeListing::Skipped {
+                self.probe_sides(erp, polls).await?;
+            }
         }
         if round.page.is_none() || round.delays > 0 || round.sweep.is_some() {
             self.follow_moves(erp, polls, false).await?;
+            if polls.basis.is_master {
+                Box::pin(self.follow_stock(erp, polls, round.committed)).await?;
+            }
         }
         let Some(sweep) = round.sweep else {
             let page = self.source.changes(round.from, round.page.as_deref()).await;
@@ -232,7 +300,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
 
     /// Finds the products whose levels have left their master's last reading.
     fn recheck(&self, polls: &mut ErpPolls) {
-        if !polls.basis.is_master || !polls.stock.is_complete {
+        if !polls.basis.is_master || !polls.knows_products() {
             return;
         }
         let name = &self.channel.name;
@@ -252,22 +320,25 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         for ((list, rest_ms), window) in SIDE_LISTS.into_iter().zip(&mut polls.sides) {
             let now = (self.clock)();
             let is_urgent = match list {
-                ProbedList::TillSales => Instant::now() < polls.till_busy_until,
+                ProbedList::TillSales => polls.has_tills,
                 ProbedList::Products => sizes != polls.sizes,
                 ProbedList::Moves(_) | ProbedList::Quantities => false,
             };
             if !is_urgent && !window.has_rested(now, rest_ms) {
                 continue;
             }
-            let records = match erp.probe(list, window.since(now)).await {
-                Ok(probe) => probe.records,
+            let (records, is_used) = match erp.probe(list, window.since(now)).await {
+                Ok(probe) => (probe.records, probe.is_used),
                 Err(error) if error.passes() => return Err(error),
                 // Sales must still be read. The next full poll reads the same models, and reports the error.
-                Err(_) => Vec::new(),
+                Err(_) => (Vec::new(), false),
             };
             let products = changed_products(window, &records);
-            if list == ProbedList::TillSales && !products.is_empty() {
-                polls.till_busy_until = Instant::now() + TILL_BUSY_FOR;
+            if list == ProbedList::TillSales {
+                polls.has_tills = is_used;
+                if !products.is_empty() {
+                    polls.changed_at = Instant::now();
+                }
             } else if list == ProbedList::Quantities {
                 // A repaired permission changes no record. One held product stands for all.
                 polls.stock.stale.extend(polls.stock.held.first());
@@ -295,6 +366,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             probe.records.iter().filter(|record| polls.moves.is_news(record)).cloned().collect();
         let newest = news.iter().filter_map(|record| record.written).max();
         if !news.is_empty() {
+            polls.changed_at = requested_at;
             if may_wait && news.iter().all(|record| record.is_delivery) {
                 return Ok((took, newest));
             }
@@ -358,11 +430,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         } else {
             poll_began
         };
-        let read = erp.stock(selection).await;
-        if matches!(read, Err(ApiError::Unreadable(_) | ApiError::Unreachable(_))) {
-            polls.page_size = PAGE_MIN.max(polls.page_size / 2);
-        }
-        let page = read?;
+        let page = erp.stock(selection).await.inspect_err(|error| polls.fit_pages(error))?;
         let since = polls.moves.since((self.clock)());
         let probe = erp.probe(ProbedList::Moves(self.database().marks), since).await?;
         self.check_probed(erp, polls.basis, probe.marks, &[]).await?;
@@ -381,7 +449,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
 
     /// Stores the fresh readings that can change the ledger.
     async fn report_stock(&self, polls: &mut ErpPolls) -> Result<(), AcceptError> {
-        if !polls.stock.is_complete || polls.stock.fresh.is_empty() {
+        if !polls.knows_products() || polls.stock.fresh.is_empty() {
             return Ok(());
         }
         let name = &self.channel.name;
@@ -397,7 +465,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 self.record(id, Fact::Erp(ErpFact::OnHand { began, rows })).await?;
             }
         }
-        polls.stock.fresh.clear();
+        polls.stock.mark_reported();
         self.note_vanished(polls.stock.held.len());
         Ok(())
     }

@@ -32,7 +32,11 @@ struct ProductReading {
 #[derive(Default)]
 pub(super) struct StockCache {
     readings: BTreeMap<u64, ProductReading>,
-    /// True once all products were read. Until then, a SKU's sum may lack a product.
+    /// The codes of the products that are listed, and have no reading yet.
+    unread: BTreeMap<u64, Option<String>>,
+    /// Fresh products whose SKU has an unread one.
+    deferred: BTreeSet<u64>,
+    /// True once all products were read.
     pub(super) is_complete: bool,
     /// Products that must be read again.
     pub(super) stale: BTreeSet<u64>,
@@ -53,6 +57,17 @@ fn expects_units(data: &Data, channel: &str, sku: &str, location: &str) -> bool 
 }
 
 impl StockCache {
+    /// Adds listed products. A SKU is not reported until all its products are read.
+    pub(super) fn add_unread(&mut self, mut products: BTreeMap<u64, Option<String>>) {
+        products.retain(|id, _| !self.readings.contains_key(id));
+        self.unread.extend(products);
+    }
+
+    /// Notes that the last fresh rows are stored.
+    pub(super) fn mark_reported(&mut self) {
+        self.fresh = std::mem::take(&mut self.deferred);
+    }
+
     /// Replaces the readings of the requested products. The `movements` have changed meanwhile.
     pub(super) fn replace(
         &mut self,
@@ -65,6 +80,7 @@ impl StockCache {
         let finished = movements.iter().filter(|one| one.is_finished);
         let moved: BTreeSet<&u64> = finished.flat_map(|one| &one.products).collect();
         self.stale.retain(|id| !was_requested(*id));
+        self.unread.retain(|id, _| !was_requested(*id));
         self.readings.retain(|id, _| !was_requested(*id) || found.contains_key(id));
         self.held.retain(|id| self.readings.contains_key(id));
         for (id, stock) in found {
@@ -89,6 +105,12 @@ impl StockCache {
             let Some(row) = reading.stock.rows.first() else { continue };
             if let Some(sku) = data.names.resolve(channel, Some(&row.listing), row.sku.as_deref()) {
                 groups.entry(sku).or_default().push(*id);
+            }
+        }
+        for (id, code) in &self.unread {
+            let sku = data.names.resolve(channel, Some(&id.to_string()), code.as_deref());
+            if let Some(products) = sku.and_then(|sku| groups.get_mut(&sku)) {
+                products.push(*id);
             }
         }
         groups
@@ -129,6 +151,13 @@ impl StockCache {
         let mut is_released = false;
         for (sku, products) in self.groups(data, channel) {
             if !products.iter().any(|id| self.fresh.contains(id)) {
+                continue;
+            }
+            let (unread, read): (Vec<u64>, Vec<u64>) =
+                products.iter().copied().partition(|id| self.unread.contains_key(id));
+            if !unread.is_empty() {
+                self.stale.extend(unread);
+                self.deferred.extend(read);
                 continue;
             }
             let mut rows = self.sums(data, channel, &sku, &products);
@@ -191,7 +220,8 @@ impl StockCache {
             let products = groups.get(sku.as_str()).map(Vec::as_slice).unwrap_or_default();
             let levels = stock.levels.iter().filter(|(location, level)| {
                 let is_own = level.erp.as_ref().is_some_and(|erp| erp.channel == channel)
-                    || level.compared_with(channel).is_some_and(|own| own.followed.is_some());
+                    || (level.compared_with(channel).is_some()
+                        && level.followed().is_some_and(|followed| !followed.is_unreported));
                 let mut rows = self.of(products).flat_map(|one| &one.stock.rows);
                 is_own && !rows.any(|row| row.location == location.as_str())
             });
@@ -212,20 +242,40 @@ mod tests {
 
     use super::*;
 
+    /// A product with one mug.
+    fn mug(id: u64) -> BTreeMap<u64, ProductStock> {
+        let row = OnHand {
+            listing: id.to_string(),
+            sku: Some("MUG".into()),
+            location: "main".into(),
+            units: Amount::ONE,
+            free: Some(FreeStock::default()),
+        };
+        [(id, ProductStock { rows: vec![row], ..ProductStock::default() })].into()
+    }
+
+    // After a restart, the changed product alone would be taken for the whole stock of its SKU.
+    #[test]
+    fn a_sku_waits_only_for_its_own_unread_products() {
+        for (sibling, units) in [(mug(2), 2), (BTreeMap::new(), 1)] {
+            let (state, mut cache) = (State::current(), StockCache::default());
+            let codes = [(1_u64, "MUG"), (2, "MUG"), (3, "CUP")];
+            cache.add_unread(codes.map(|(id, code)| (id, Some(code.to_string()))).into());
+            cache.replace(|id| id == 1, mug(1), 7, &[]);
+            assert!(cache.fresh_rows(state.data(), "erp", true).is_empty());
+            cache.mark_reported();
+            assert_eq!(cache.stale, BTreeSet::from([2]));
+            cache.replace(|id| id == 2, sibling, 7, &[]);
+            assert_eq!(cache.fresh_rows(state.data(), "erp", true)[&7][0].units.floor(), units);
+        }
+    }
+
     // A reading of one product must not replace the sum of its SKU, and a product that always moves must be set too.
     #[test]
     fn a_busy_product_is_summed_with_its_siblings_and_is_set_at_last() {
         let (state, mut cache) = (State::current(), StockCache::default());
         let mut read = |id: u64, changed: &[ChangedRecord]| {
-            let row = OnHand {
-                listing: id.to_string(),
-                sku: Some("MUG".into()),
-                location: "main".into(),
-                units: Amount::ONE,
-                free: Some(FreeStock::default()),
-            };
-            let stock = ProductStock { rows: vec![row], ..ProductStock::default() };
-            cache.replace(|other| other == id, [(id, stock)].into(), 7, changed);
+            cache.replace(|other| other == id, mug(id), 7, changed);
             let row = cache.fresh_rows(state.data(), "erp", true).remove(&7).unwrap().remove(0);
             (row.units.floor(), row.free.unwrap().is_changing)
         };
