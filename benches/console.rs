@@ -200,8 +200,35 @@ async fn measure(node: &Node, path: &str, header: (&str, &str)) -> Fallible<Meas
     Ok(Measurement { status, median: times[REQUESTS / 2], slowest: times[REQUESTS - 1], bytes })
 }
 
+/// Prints a row for each list of a stocktake in which so many SKUs differ.
+async fn measure_stocktake(node: &Node, cookie: &str, lines: u64) -> Fallible<()> {
+    let opened = node.call("POST", "/v1/stocktakes", Some(&json!({}))).await?;
+    let id = opened.get("id").ok_or("no stocktake")?;
+    for first in (0..lines).step_by(1_000) {
+        let list: Vec<_> =
+            (first..lines.min(first + 1_000)).map(|n| format!("{} 99", sku(n))).collect();
+        let counts = json!({ "list": list.join("\n") });
+        node.call("POST", &format!("/v1/stocktakes/{id}/counts"), Some(&counts)).await?;
+    }
+    for view in ["uncounted", "counted", "differences"] {
+        let path = format!("/console/count/stocktake?id={id}&lines={view}");
+        let Measurement { status, median, slowest, bytes } =
+            measure(node, &path, ("cookie", cookie)).await?;
+        if status != 200 {
+            return Err(format!("{path}: status {status}").into());
+        }
+        let is_slow = median > TIME_MAX * u32::try_from(lines.div_ceil(5_000))?;
+        let (page, mark) =
+            (format!("stocktake of {lines}: {view}"), if is_slow { "  too slow" } else { "" });
+        let [median, slowest] = [median, slowest].map(|time| time.as_secs_f64() * 1e3);
+        println!("{page:44} {median:9.1} {slowest:11.1} {bytes:9}{mark}");
+    }
+    node.call("POST", &format!("/v1/stocktakes/{id}/cancel"), None).await?;
+    Ok(())
+}
+
 /// Prints a row for each page. Returns the number of pages that were not shown.
-async fn measure_pages(node: &Node) -> Fallible<usize> {
+async fn measure_pages(node: &Node, size: u64) -> Fallible<usize> {
     let same_origin = [("sec-fetch-site", "same-origin")];
     let response =
         node.api("POST", "/console/sign-in", &same_origin, format!("token={TOKEN}")).await?;
@@ -233,6 +260,9 @@ async fn measure_pages(node: &Node) -> Fallible<usize> {
         println!("{page:44} {median:9.1} {slowest:11.1} {bytes:9} {ratio:11.0}{marks}");
         failed += usize::from(status != 200);
     }
+    for lines in [5_000, 50_000] {
+        measure_stocktake(node, cookie, size.min(lines)).await?;
+    }
     Ok(failed)
 }
 
@@ -259,7 +289,7 @@ async fn main() -> Fallible<()> {
         sell(node, size).await?
     );
     timeout(PATIENCE, await_shops(node, 2 * listed)).await?;
-    match measure_pages(node).await? {
+    match measure_pages(node, size).await? {
         0 => Ok(()),
         failed => Err(format!("{failed} pages were not answered with 200").into()),
     }

@@ -262,6 +262,7 @@ const ROUTES: &[&[http::route::Route]] = &[
     feeds::ROUTES,
     http::ROUTES,
     imports::ROUTES,
+    imports::stocktakes::ROUTES,
     openapi::ROUTES,
     orders::ROUTES,
     people::ROUTES,

@@ -14,7 +14,10 @@ const COLUMNS: usize = 80;
 
 const GROUPS: Groups = &[
     ("Getting started", &["demo", "serve"]),
-    ("Stock and order", &["stock", "sku", "kit", "order", "reservation", "feed", "change"]),
+    (
+        "Stock and order",
+        &["stock", "sku", "kit", "order", "reservation", "stocktake", "feed", "change"],
+    ),
     ("Channel", &["channel", "policy", "plan", "drift"]),
     ("Monitoring", &["attention", "audit", "report", "doctor"]),
     ("Administration", &["user", "setting", "queue"]),

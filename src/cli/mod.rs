@@ -182,6 +182,9 @@ enum CliCommand {
         #[command(subcommand)]
         command: import::change::ChangeCommand,
     },
+    /// Collects the counts of a team, and applies them once.
+    #[command(after_help = "Example:\n  stockraft stocktake list")]
+    Stocktake(stock::stocktake::StocktakeArgs),
     /// Manages recurring stock files from warehouses and suppliers.
     #[command(after_help = "Example:\n  stockraft feed list")]
     Feed {
@@ -362,6 +365,7 @@ async fn run(command: CliCommand) -> Result<(), CommandError> {
         CliCommand::Sku { command } => Box::pin(stock::sku::run(command)).await,
         CliCommand::Kit { command } => Box::pin(stock::sku::run_kit(command)).await,
         CliCommand::Change { command } => import::change::run(command).await,
+        CliCommand::Stocktake(args) => Box::pin(stock::stocktake::run(args)).await,
         CliCommand::Feed { command } => Box::pin(import::feed::run(command)).await,
         CliCommand::Policy { command } => Box::pin(channel::policy::run(command)).await,
         CliCommand::Workbook => api::imports::workbook::run().map_err(CommandError::Usage),

@@ -54,6 +54,7 @@ use model::reservations::{More, ReservationDetails, ReserveRequest, UnitsToSell}
 use model::rotation::{RotationRequest, RotationStatus};
 use model::settings::{EndpointTest, SavedSetting, SettingDetails, SettingEdit};
 use model::stock::{Locations, PreorderQueue, Shortfall, StockDays, StockDetails};
+use model::stocktakes::{NewCounts, NewStocktake, SavedCounts, StocktakeDetails, StocktakeSummary};
 
 /// One row of the table, for its comparison with the `OpenAPI` document.
 #[derive(Debug)]
@@ -202,6 +203,15 @@ operations! {
     GET "/v1/kinds/{kind}" get_kind(kind: &str) => KindDetails;
     GET "/v1/policies" get_policies() => Value;
     PUT "/v1/policies" put_policies() body: &impl Serialize => Value;
+
+    // Stocktakes
+    GET "/v1/stocktakes" list_stocktakes() => ListPage<StocktakeSummary>;
+    POST "/v1/stocktakes" open_stocktake() body: &NewStocktake => StocktakeSummary;
+    GET "/v1/stocktakes/{id}" get_stocktake(id: u64) => StocktakeDetails;
+    POST "/v1/stocktakes/{id}/apply" apply_stocktake(id: u64) => Imported;
+    POST "/v1/stocktakes/{id}/cancel" cancel_stocktake(id: u64) => StocktakeSummary;
+    POST "/v1/stocktakes/{id}/counts" save_counts(id: u64) body: &NewCounts => SavedCounts;
+    DELETE "/v1/stocktakes/{id}/counts/{sku}" clear_count(id: u64, sku: &str) => StocktakeSummary;
 
     // Changes
     GET "/v1/changes" list_changes() => ListPage<ChangeDetails>;

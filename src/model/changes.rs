@@ -70,7 +70,7 @@ pub struct StockImportQuery {
     #[serde(default)]
     pub skip_bad: bool,
     /// Also take a count as it was typed or scanned: no header, and in each line a SKU or a barcode, with a quantity or for
-    /// one unit. Lines of one SKU are added up.
+    /// one unit. Lines of one SKU are added up, also in a file with a header.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub list: bool,
 }
@@ -113,7 +113,8 @@ pub struct Preview {
     pub summary: String,
     /// Why the change is large; empty if it is not.
     pub large: Vec<String>,
-    /// A warning, if a file of levels seems older than recent movements, which it would take back.
+    /// A warning, if a file of levels seems older than recent movements, which it would take back, or replaces another
+    /// person's recent count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outdated: Option<String>,
     /// The levels whose units on hand rise, and by how many in all.

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `stock`, `locations`, `movements`, `orders`, `reservations`, `reorder`, `report`, `export` | the ledger |
 //! | `changes`, `feeds` | files, their previews and their undo |
+//! | `stocktakes` | counts that a team collects |
 //! | `channels`, `catalogue`, `mapping`, `explain`, `off_sale`, `checkout`, `channel_test` | channels and what they show |
 //! | `conditions`, `attention` | the codes of everything that can be wrong; the list of it |
 //! | `errors` | the codes of errors, and their wording for merchants |
@@ -61,6 +62,7 @@ pub mod reservations;
 pub mod rotation;
 pub mod settings;
 pub mod stock;
+pub mod stocktakes;
 
 use open_enum::named_enum;
 pub use open_enum::{Named, OpenEnum};

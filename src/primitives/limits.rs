@@ -283,6 +283,12 @@ pub const RECEIPTS_MAX: usize = 100_000;
 pub const RECEIPT_KEEP_MS: Millis = 365 * DAY_MS;
 /// Scheduled stock feeds.
 pub const FEEDS_MAX: usize = 100;
+/// Stocktakes that are kept. Beyond it, the oldest one that has ended is forgotten.
+pub const STOCKTAKES_MAX: usize = 50;
+/// Counted or selected SKUs of one stocktake.
+pub const STOCKTAKE_LINES_MAX: usize = 100_000;
+/// Counts in one request to a stocktake, and SKUs in its selection.
+pub const STOCKTAKE_BATCH_MAX: usize = 10_000;
 
 // # Audits, drift and alerts
 

@@ -119,6 +119,9 @@ fn dispatch_request(engine: &mut Engine, work: &mut Work, request: ApiRequest) -
             })
         }
         ApiRequest::MergeSku(request) => RequestOutcome::Changed(engine.merge_sku(work, &request)),
+        ApiRequest::Stocktake(request) => {
+            RequestOutcome::Changed(engine.stocktake_request(work, request))
+        }
         ApiRequest::People(request) => engine.change_people(work, request),
         ApiRequest::Letters(letters) => engine.letters(work, letters),
         ApiRequest::Return(order, goods) => {

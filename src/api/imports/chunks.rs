@@ -9,9 +9,10 @@ use std::sync::Arc;
 
 use sheets::{LineError, Reading};
 use state::allocation::policy::Policy;
+use state::changes::stocktakes::StocktakeApproval;
 use state::changes::{
-    ChangeKind, ChangeRows, ChangeStep, CountedLevel, PurchaseTerms, ReceivedLine, SkuListings,
-    SkuRow, is_count,
+    ChangeHeader, ChangeKind, ChangeRows, ChangeStep, CountedLevel, PurchaseTerms, ReceivedLine,
+    SkuListings, SkuRow, is_count,
 };
 use state::command::MovementRequest;
 use state::ledger::{MovementKind, Occurrence};
@@ -66,6 +67,8 @@ pub(crate) enum PlannedRows {
 pub(crate) struct Plan {
     pub(super) rows: PlannedRows,
     pub(crate) digest: Key,
+    /// The stocktake that it applies.
+    pub(super) stocktake: Option<StocktakeApproval>,
     pub(super) reading: Reading,
     pub(super) new_locations: Vec<NewName>,
     /// The references under which it receives goods.
@@ -84,6 +87,7 @@ impl Plan {
         Self {
             rows,
             digest,
+            stocktake: None,
             reading: Reading::default(),
             new_locations: Vec::new(),
             references: Vec::new(),
@@ -117,6 +121,14 @@ impl Plan {
             PlannedRows::Listings(_) => ChangeKind::Listings,
             PlannedRows::Skus(kind, _) => *kind,
             PlannedRows::Policies { .. } => ChangeKind::Policies,
+        }
+    }
+
+    /// The step that begins its change.
+    pub(super) fn begin(&self, header: ChangeHeader) -> ChangeStep {
+        match self.stocktake {
+            Some(approval) => ChangeStep::ApplyStocktake(approval, header),
+            None => ChangeStep::Begin(header),
         }
     }
 }

@@ -21,7 +21,7 @@ use model::page::{ListPage, PAGE_MAX};
 const NEAREST_MAX: u64 = 10;
 
 /// The SKU that a code is, or else those with that barcode.
-fn skus_of(data: &Data, code: &str) -> Vec<String> {
+pub(super) fn skus_of(data: &Data, code: &str) -> Vec<String> {
     match data.sku_named(code) {
         sku if data.stock.get(sku).is_some() => vec![sku.into()],
         _ => data.skus_with_barcode(code).iter().map(ToString::to_string).collect(),

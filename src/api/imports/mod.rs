@@ -11,6 +11,7 @@
 //! | `edits`, `outdated` | the edited rows of our own export; rows of other files that recent movements have overtaken |
 //! | `incoming` | purchase orders and transfers that are on their way |
 //! | `links` | the plan for links to listings of a catalogue |
+//! | `stocktakes` | counts that a team collects, and the plan that applies them |
 //! | `chunks` | the commands for a plan |
 //! | `run` | previews a plan, and carries it out |
 
@@ -29,6 +30,7 @@ pub(crate) mod run;
 mod skus;
 pub(crate) mod spool;
 pub(crate) mod stock;
+pub(crate) mod stocktakes;
 pub(crate) mod upload;
 pub mod workbook;
 

@@ -1,15 +1,16 @@
-//! Finds the rows of a file without a time that may be older than the latest movements of their level.
+//! Finds the rows of a file without a time that may be older than the latest movements of their level, and the rows that
+//! replace another person's recent count.
 
 use std::collections::HashMap;
 
 use state::Data;
 use state::changes::is_count;
 use state::ledger::Movement;
-use state::limits::DAY_MS;
+use state::limits::{DAY_MS, HOUR_MS};
 
 use super::chunks::{Plan, PlannedLevel, PlannedRows, sign_of};
 use crate::http::view::count;
-use base::clock::now_ms;
+use base::clock::{now_ms, rfc3339};
 use base::text::counted;
 use node::replica::history::{History, HistoryError};
 
@@ -18,6 +19,8 @@ const AGE_MS_MAX: u64 = 7 * DAY_MS;
 const MOVEMENTS_MAX: usize = 100_000;
 /// Log entries that are read together.
 const STEP_ENTRIES: u64 = 32;
+/// The age up to which another person's count may be of another shelf.
+const SHIFT_MS: u64 = 12 * HOUR_MS;
 /// SKUs that the warning names.
 const NAMED_MAX: usize = 5;
 
@@ -70,6 +73,28 @@ pub(super) fn warning(
             names.join(", ")
         )
     }))
+}
+
+/// A warning of rows that replace a recent count by somebody other than `token`.
+pub(super) fn replaced_counts(plan: &Plan, data: &Data, token: Option<&str>) -> Option<String> {
+    let PlannedRows::Levels { rows, is_available: false, .. } = &plan.rows else { return None };
+    let since = now_ms().saturating_sub(SHIFT_MS);
+    let mut replaced = rows.iter().map(|lined| &lined.row).filter_map(|row| {
+        let earlier = data.standing_count(&row.sku, &row.location)?;
+        let change = data.changes.by_id().get(&earlier.index)?;
+        let by = change.by.as_deref()?;
+        let is_replaced = earlier.at >= since && row.at.is_none_or(|at| at >= earlier.at);
+        (is_replaced && change.header.feed.is_none() && Some(by) != token)
+            .then_some((row, by, earlier.at))
+    });
+    let (row, by, at) = replaced.next()?;
+    Some(format!(
+        "this replaces {} by others: {:?} was counted by {by} at {}. If you counted another shelf, enter the sum, or use \
+         a stocktake",
+        counted(count(replaced.count() + 1), "recent count"),
+        row.sku,
+        rfc3339(at)
+    ))
 }
 
 /// The units before a movement; `None` if it did not change them.

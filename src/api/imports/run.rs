@@ -7,7 +7,7 @@ use std::time::Duration;
 use axum::body::{Body, Bytes};
 use futures::future::BoxFuture;
 use sheets::{LineError, NAMED_MAX};
-use state::changes::{ChangeHeader, ChangeKind, ChangeStep};
+use state::changes::{ChangeHeader, ChangeKind};
 use state::command::reply::RequestOutcome;
 use state::limits::NAME_LEN_MAX;
 use state::{Command, Data, MovementOutcome, Reply, State};
@@ -221,7 +221,7 @@ impl Import {
         };
         let (before, mut tally) = (receipt(rehearsal.data()), Tally::default());
         let step = |step| Command::Change { step, token: None };
-        let change = begun(&rehearsal.apply(step(ChangeStep::Begin(header.clone())))?)?;
+        let change = begun(&rehearsal.apply(step(plan.begin(header.clone())))?)?;
         let mut chunks = Chunks::new(Arc::clone(&plan), change, self.came);
         while let Some(chunk) =
             chunks.next(rehearsal.data(), &rehearsal.history, rehearsal.index)?
@@ -265,9 +265,13 @@ impl Import {
     /// Warns of a file that seems older than the stock. A damaged history has a condition of its own, and stops no count.
     fn outdated(&self, rehearsal: &Rehearsal, plan: &Plan) -> Option<String> {
         let is_file = self.feed.is_none() && (!plan.is_of_state || !plan.edited.is_empty());
-        let warning =
-            || outdated::warning(plan, rehearsal.data(), &rehearsal.history, rehearsal.index);
-        is_file.then(warning)?.ok()?
+        if !is_file {
+            return None;
+        }
+        let moved = outdated::warning(plan, rehearsal.data(), &rehearsal.history, rehearsal.index);
+        let counted = outdated::replaced_counts(plan, rehearsal.data(), self.token.as_deref());
+        let warnings: Vec<String> = counted.into_iter().chain(moved.ok().flatten()).collect();
+        (!warnings.is_empty()).then(|| warnings.join("; "))
     }
 
     async fn carry_out(
@@ -280,7 +284,7 @@ impl Import {
             let command = Command::Change { step, token: self.token.clone() };
             patiently(|| self.admin.commit(&command)).await
         };
-        let change = begun(&commit(ChangeStep::Begin(header)).await?)?;
+        let change = begun(&commit(plan.begin(header)).await?)?;
         let (mut chunks, mut tally) =
             (Chunks::new(Arc::clone(&plan), change, self.came), Tally::default());
         loop {

@@ -76,7 +76,8 @@ pub(crate) fn plan(
     let id = file_id(file.bytes());
     let mut edited = Vec::new();
     let rows = match rows {
-        StockRows::Levels(levels) => {
+        StockRows::Levels(mut levels) => {
+            levels.has_lots |= options.list && reading.shop.is_none();
             check_locations(&levels, file, location_query, &mut locations, &mut reading)?;
             let is_available = levels.is_available;
             let mut plan = LevelPlan {

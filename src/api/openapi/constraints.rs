@@ -63,6 +63,8 @@ const CHOICES: &[(&str, &[&str])] = &[
     ("RotationProgress.step", model::rotation::RotationStage::NAMES),
     ("BlockedUnits.reason", model::stock::BlockedReason::NAMES),
     ("list_stock.only export.only", model::stock::StockCondition::NAMES),
+    ("StocktakeSummary.status", model::stocktakes::StocktakeStatus::NAMES),
+    ("get_stocktake.lines", model::stocktakes::StocktakeView::NAMES),
     ("FeedDetails.status", &["removed"]),
     ("list_orders.status", &["all"]),
     ("MovementInput.kind", &["sale", "cancellation", "fulfilment", "fulfillment", "return", "receipt", "incoming", "transfer", "adjustment"]),

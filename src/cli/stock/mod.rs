@@ -6,6 +6,7 @@ pub(crate) mod locations;
 pub(crate) mod reorder;
 pub(crate) mod reservation;
 pub(crate) mod sku;
+pub(crate) mod stocktake;
 
 use clap::{Args, Subcommand};
 use hyper::StatusCode;

@@ -8,6 +8,7 @@
 // | data-auto on a field | a change sends its form. A GET form then refreshes the live elements, and sets the address |
 // | data-preview in a form | the element is emptied when a field outside of it changes |
 // | data-draft="NAME" on a form | its input outlasts a reload, until its action has succeeded |
+// | data-keep="NAME" on such a form | the field with that name also outlasts the action |
 // | data-scan="ID" on a field | Enter adds its text as a line to the textarea with that id |
 // | data-times="ID" on a field | it gets the time at which each line of the textarea with that id was written |
 // | data-all="ID" on a checkbox | it selects all rows of the form with that id |
@@ -264,7 +265,13 @@ function forget(form) {
   if (form.dataset.draft) localStorage.removeItem(draftKey(form));
   if (form.contains(document.activeElement) && document.activeElement.matches("input, select, textarea")) document.activeElement.blur();
   delete form.dataset.changed;
+  const kept = form.dataset.keep && form.elements[form.dataset.keep];
+  const value = kept?.value;
   form.reset();
+  if (kept) {
+    kept.value = value;
+    saveDraft(form);
+  }
   all("[data-preview]", form).forEach((preview) => preview.replaceChildren());
 }
 

@@ -3,13 +3,24 @@
 use askama::Template;
 
 use super::channels::master::Masters;
-use super::{Route, files};
+use super::{Route, files, stocktake};
 use crate::filters;
 use crate::reply::{self, Outcome};
 use crate::visit::Visit;
 use client::calls;
+use model::stocktakes::{StocktakeStatus, StocktakeSummary};
 
-pub(super) const ROUTES: &[Route] = routes![page "count" => page, page "count/scans" => scans];
+pub(super) const ROUTES: &[Route] = routes![
+    page "count" => page,
+    page "count/scans" => scans,
+    page "count/stocktakes" => stocktake::list,
+    page "count/stocktake" => stocktake::page,
+    action "count/stocktake/open" => stocktake::open,
+    action "count/stocktake/save" => stocktake::save,
+    action "count/stocktake/clear" => stocktake::clear,
+    action "count/stocktake/apply" => stocktake::apply,
+    action "count/stocktake/cancel" => stocktake::cancel,
+];
 
 #[derive(Template)]
 #[template(path = "count.html")]
@@ -17,12 +28,16 @@ struct CountPage<'a> {
     visit: &'a Visit,
     locations: Vec<String>,
     masters: Masters,
+    /// The open stocktakes.
+    stocktakes: Vec<StocktakeSummary>,
 }
 
 async fn page(visit: &Visit) -> Outcome {
     let locations = files::locations(visit).await?;
     let masters = Masters::of(visit, &locations).await?;
-    reply::page("Count", &CountPage { visit, locations, masters })
+    let mut stocktakes = visit.fetch(calls::list_stocktakes()).await?.items;
+    stocktakes.retain(|stocktake| stocktake.status == StocktakeStatus::Open);
+    reply::page("Count", &CountPage { visit, locations, masters, stocktakes })
 }
 
 /// Answers `scan.js`.

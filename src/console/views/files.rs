@@ -115,6 +115,25 @@ pub(super) fn label(field: &str) -> String {
     }
 }
 
+/// A list with the time of each line, and the oldest of these times.
+pub(super) fn dated_lines(list: &str, line_times: &str) -> Option<(String, jiff::Timestamp)> {
+    let time = |ms: &str| jiff::Timestamp::from_millisecond(ms.parse().ok()?).ok();
+    let times: Vec<_> = line_times.split(',').map(time).collect::<Option<_>>()?;
+    if times.len() != list.split('\n').count() {
+        return None;
+    }
+    let lines = list.lines().zip(times);
+    let written = lines.clone().filter(|(line, _)| !line.trim().is_empty());
+    let oldest = written.map(|(_, time)| time).min()?;
+    let dated =
+        lines.map(
+            |(line, time)| {
+                if line.contains(" @") { line.into() } else { format!("{line} @{time}") }
+            },
+        );
+    Some((dated.collect::<Vec<String>>().join("\n"), oldest))
+}
+
 /// The locations that a form offers for counts and receipts.
 pub(super) async fn locations(visit: &Visit) -> Result<Vec<String>, Rejection> {
     offered_locations(visit, |role| !role.read_only).await
@@ -182,21 +201,12 @@ impl ImportForm {
     /// Dates a typed count by its lines, unless the person stated a time. Returns the list with the time of each line. A
     /// table gets that of its oldest line.
     fn date_lines(&mut self, is_table: bool) -> Option<Bytes> {
-        let time = |ms: &str| jiff::Timestamp::from_millisecond(ms.parse().ok()?).ok();
-        let times: Vec<_> = self.line_times.split(',').map(time).collect::<Option<_>>()?;
-        if self.counted_at.is_some() || times.len() != self.list.split('\n').count() {
+        if self.counted_at.is_some() {
             return None;
         }
-        let lines = self.list.lines().zip(times);
-        let written = lines.clone().filter(|(line, _)| !line.trim().is_empty());
-        self.counted_at = Some(written.map(|(_, time)| time).min()?.to_string());
-        let dated =
-            lines.map(
-                |(line, time)| {
-                    if line.contains(" @") { line.into() } else { format!("{line} @{time}") }
-                },
-            );
-        (!is_table).then(|| dated.collect::<Vec<String>>().join("\n").into())
+        let (dated, oldest) = dated_lines(&self.list, &self.line_times)?;
+        self.counted_at = Some(oldest.to_string());
+        (!is_table).then(|| dated.into())
     }
 
     /// The columns that the person has chosen. Goods that are only ordered have no column of arrived units.

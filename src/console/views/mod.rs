@@ -31,6 +31,7 @@ mod reorder;
 mod rules;
 mod settings;
 mod stock;
+mod stocktake;
 mod system;
 
 use futures::future::BoxFuture;

@@ -14,6 +14,7 @@
 //! | `live` | going live, and the quantities from before |
 //! | `undo` | the opposite of each row |
 //! | `feeds` | sources that send their levels again and again |
+//! | `stocktakes` | counts that a team collects |
 //! | `legacy` | the rules of earlier releases |
 
 mod actions;
@@ -26,6 +27,7 @@ mod live;
 mod owned;
 mod receipts;
 mod skus;
+pub mod stocktakes;
 mod undo;
 
 use alloc::boxed::Box;
@@ -65,6 +67,9 @@ impl Engine {
         match step {
             ChangeStep::Begin(header) => Reply::Begun { change: self.begin(work, header) },
             ChangeStep::Piece { change, through, rows } => self.chunk(work, change, through, rows),
+            ChangeStep::ApplyStocktake(approval, header) => {
+                self.apply_stocktake(work, approval, header)
+            }
             ChangeStep::Undo(change) => self.begin_undo(work, change),
             ChangeStep::Feed(name, event) => self.feed_event(work, &name, event),
         }

@@ -166,6 +166,7 @@ impl Engine {
         self.data.merge_receipts(from, into);
         self.follow_owed(from, earlier);
         self.follow_policies(work, into, earlier);
+        self.merge_stocktake_lines(work, from, into, plan.is_rename);
         if !plan.is_rename {
             work.shares.full.insert(into.clone());
             // A count of one of them frees the listings of the other that waited for one.

@@ -12,6 +12,7 @@
 //! | `live` | quantities from before a channel went live |
 //! | `undo` | the rows that an undo needs |
 //! | `feeds` | stock feeds |
+//! | `stocktakes` | counts that a team collects |
 
 pub mod actions;
 pub mod feeds;
@@ -19,6 +20,7 @@ pub mod listings;
 pub mod live;
 pub mod receipts;
 pub mod skus;
+pub mod stocktakes;
 pub mod undo;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -60,6 +62,9 @@ pub enum ChangeStep {
     Undo(u64),
     /// An event of the feed with this name.
     Feed(String, FeedEvent),
+    /// Begins the change that applies a stocktake, or goes on with it.
+    #[serde(rename = "since 5: ApplyStocktake")]
+    ApplyStocktake(stocktakes::StocktakeApproval, ChangeHeader),
 }
 
 /// The rows of one piece.
@@ -245,6 +250,9 @@ pub struct Changes {
     /// The quantities of channels before they went live, by change and piece. They count in `bytes`.
     #[serde(with = "formats::since_3")]
     quantities: Buckets<(u64, u32), Packed<Vec<PreviousQuantity>>>,
+    /// Stocktakes by id.
+    #[serde(with = "formats::since_5")]
+    pub stocktakes: Arc<BTreeMap<u64, stocktakes::Stocktake>>,
 }
 
 impl Changes {
@@ -315,6 +323,7 @@ impl Changes {
 
     /// Forgets the oldest change, if its time is over, and old receipts.
     pub fn expire(&mut self, now: Millis) {
+        self.expire_stocktakes(now);
         if let Some((id, change)) = self.by_id.first_key_value()
             && change.at + CHANGE_KEEP_MS <= now
             && !self.undoing.contains(id)
@@ -327,6 +336,7 @@ impl Changes {
 
     /// Passes the tables to a visitor, for the digest of the state.
     pub fn visit(&self, visitor: &mut impl Visitor) {
+        self.visit_stocktakes(visitor);
         if !self.by_id.is_empty() || !self.feeds.is_empty() {
             visitor.part("changes", &(&self.by_id, &self.undoing, &self.feeds));
         }

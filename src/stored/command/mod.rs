@@ -351,6 +351,9 @@ pub enum ApiRequest {
     /// A request that is kept as a change, together with others that have the same key.
     #[serde(rename = "since 5: Action")]
     Action(Key, crate::changes::actions::ActionRequest),
+    /// Opens, fills or cancels a stocktake.
+    #[serde(rename = "since 5: Stocktake")]
+    Stocktake(crate::changes::stocktakes::StocktakeRequest),
 }
 
 /// An order that a person closes.

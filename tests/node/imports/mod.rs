@@ -7,3 +7,4 @@ mod feeds;
 pub(crate) mod files;
 mod listings;
 mod products;
+mod stocktakes;

@@ -89,7 +89,8 @@ async fn sessions_work_everywhere_until_they_are_revoked() {
 async fn each_role_is_refused_each_other_operation() {
     let cluster = Cluster::start(1, |_| ()).await;
     let node = &cluster.nodes[0];
-    let of_warehouse = "book_movements read_layout import_stock import_receipt receive_incoming take_return undo_change";
+    let of_warehouse = "book_movements read_layout import_stock import_receipt receive_incoming take_return undo_change \
+        open_stocktake save_counts clear_count apply_stocktake cancel_stocktake";
     let (api, mut session) = (node.get("/openapi.json").await, String::new());
     for role in ["viewer", "manager", "warehouse"] {
         session = join(node, role, role).await;

@@ -196,7 +196,7 @@ impl Variants {
                     ChangeStep::Begin(header) => self.record("kinds of change", &header.kind),
                     ChangeStep::Piece { rows, .. } => self.record("rows of changes", rows),
                     ChangeStep::Feed(_, event) => self.record("feed events", event),
-                    ChangeStep::Undo(_) => {}
+                    ChangeStep::Undo(_) | ChangeStep::ApplyStocktake(..) => {}
                 }
             }
             (Command::Catalogue { request, .. }, _) => self.record("catalogue requests", request),

@@ -43,6 +43,11 @@ pub fn fit(node: &Node, mut command: Command) -> Command {
             fill(through, 1 + node.index % 3);
         }
         Command::Change { step: ChangeStep::Undo(change), .. } => fill(change, newest_change()),
+        Command::Change { step: ChangeStep::ApplyStocktake(approval, _), .. } => {
+            if let Some((id, newest)) = data.changes.stocktakes.last_key_value() {
+                (approval.stocktake, approval.revision) = (*id, newest.revision);
+            }
+        }
         Command::Decide { drift, .. } => fill(drift, data.drifts.last()),
         Command::DecideAll(decision) => fill(&mut decision.through, data.drifts.last()),
         Command::Report { checkpoint, .. } => {

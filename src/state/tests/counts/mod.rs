@@ -1,6 +1,7 @@
 //! Promise: the units on hand are the newest count that stands plus the later movements, in any order of arrival.
 
 mod model;
+mod stocktakes;
 mod warehouse;
 
 use state::channel::Definition;

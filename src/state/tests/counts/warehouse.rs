@@ -111,6 +111,17 @@ impl Warehouse {
 
     /// Imports a count as a node does. Returns its change, unless it is stale.
     pub(super) fn count(&mut self, sku: &str, units: i64, at: Option<Millis>) -> Option<u64> {
+        let row = self.count_row(sku, units, at)?;
+        Some(self.change(ChangeKind::Levels, ChangeRows::Levels(vec![row])))
+    }
+
+    /// The row that a node sends for a count, unless it is stale.
+    pub(super) fn count_row(
+        &self,
+        sku: &str,
+        units: i64,
+        at: Option<Millis>,
+    ) -> Option<CountedLevel> {
         let (level, sku, time) = (self.level(sku), self.name(sku), at.unwrap_or(Millis::MAX));
         if self.node.state.data().standing_count(&sku, "main").is_some_and(|count| count.at > time)
         {
@@ -122,9 +133,14 @@ impl Warehouse {
         let later = later.map(|(_, line)| line.kind.on_hand_sign().unwrap_or(0) * line.quantity);
         let difference = units + later.sum::<i64>() - level.on_hand;
         let seen = level.count.map_or(0, |count| count.index);
-        let row =
-            CountedLevel { id: "count".into(), sku, location: "main".into(), difference, seen, at };
-        Some(self.change(ChangeKind::Levels, ChangeRows::Levels(vec![row])))
+        Some(CountedLevel {
+            id: "count".into(),
+            sku,
+            location: "main".into(),
+            difference,
+            seen,
+            at,
+        })
     }
 
     pub(super) fn count_now(&mut self, sku: &str, units: i64) -> u64 {
