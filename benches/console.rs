@@ -35,7 +35,7 @@ const PATIENCE: Duration = Duration::from_secs(600);
 /// The parts that a page loads with a `POST`.
 const PARTS: [&str; 2] = ["overview/sales", "overview/value"];
 /// The pages below `/console/`. `ROWS` stands for a full page of selected SKUs.
-const PAGES: [&str; 44] = [
+const PAGES: [&str; 46] = [
     "stock",
     "stock?filter=out",
     "stock?filter=low",
@@ -58,6 +58,8 @@ const PAGES: [&str; 44] = [
     "orders/order?channel=north&order=10000070",
     "receive",
     "receive?reference=PO-1",
+    "receive?reference=PO-5000",
+    "receive?reference=PO-50000",
     "count",
     "reorder",
     "reorder?days=90",
@@ -123,6 +125,21 @@ async fn stock_up(node: &Node, size: u64) -> Fallible<()> {
     let rules = json!({ "policies": [{ "sku": "*", "mode": "shared", "max": 1_000 }] });
     node.call("PUT", "/v1/policies", Some(&rules)).await?;
     node.call("PUT", "/v1/topics/labels", Some(&json!({}))).await?;
+    Ok(())
+}
+
+/// Creates purchase orders of 5,000 and 50,000 lines, as far as there are SKUs.
+async fn order_many_lines(node: &Node, size: u64) -> Fallible<()> {
+    for total in [5_000, 50_000] {
+        for first in (0..size.min(total)).step_by(5_000) {
+            let skus = first..size.min(first + 5_000);
+            let lines: Value = skus.map(|n| json!({ "sku": sku(n), "quantity": 1 })).collect();
+            let action = if first == 0 { "create" } else { "edit" };
+            let request =
+                json!({ "reference": format!("PO-{total}"), "action": action, "lines": lines });
+            node.call("POST", "/v1/documents/actions", Some(&request)).await?;
+        }
+    }
     Ok(())
 }
 
@@ -282,6 +299,7 @@ async fn main() -> Fallible<()> {
     .await;
     let node = cluster.nodes.first().ok_or("no node")?;
     stock_up(node, size).await?;
+    order_many_lines(node, size).await?;
     timeout(PATIENCE, await_shops(node, 2 * listed)).await?;
     map_selling_shop(node, listed).await?;
     println!(

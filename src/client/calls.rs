@@ -32,6 +32,7 @@ use model::connect::{
     ChallengeDetails, ClusterKey, ConnectRequest, ConnectionDetails, ConsentPage, ConsentState,
     KindDetails, OpeningChoice, OpeningDetails, PastedConsent,
 };
+use model::documents::{DocumentDetails, DocumentLineDetails, DocumentRequest, DocumentResult};
 use model::explain::Explained;
 use model::feeds::{FeedDefinition, FeedDetails, FeedResult};
 use model::joining::{InvitationList, InvitationRequest, JoinRequest, NewInvitation, NodeGrant};
@@ -231,6 +232,9 @@ operations! {
     POST "/v1/imports/receipt" import_receipt() => Imported;
     POST "/v1/imports/skus" import_skus() => Imported;
     POST "/v1/imports/stock" import_stock() => Imported;
+    GET "/v1/documents" list_documents() => ListPage<DocumentDetails>;
+    POST "/v1/documents/actions" act_on_document() body: &DocumentRequest => DocumentResult;
+    GET "/v1/documents/lines" list_document_lines() => ListPage<DocumentLineDetails>;
     GET "/v1/incoming" list_incoming() => ListPage<IncomingGoods>;
     POST "/v1/incoming/arrived" receive_incoming() => Imported;
     GET "/v1/receipts" list_receipts() => ListPage<ReceiptSummary>;

@@ -278,6 +278,9 @@ pub struct Imported {
     pub lines: Vec<ReceiptLineDetails>,
     /// For a mapping: its rows.
     pub listings: Option<u64>,
+    /// For a receipt under a reference that expects none of its goods: up to 5 open orders or transfers that do.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub expected_by: Vec<String>,
 }
 
 /// The open orders of a SKU that was counted.

@@ -5,6 +5,7 @@
 //! | `stock`, `locations`, `movements`, `orders`, `reservations`, `reorder`, `report`, `export` | the ledger |
 //! | `changes`, `feeds` | files, their previews and their undo |
 //! | `stocktakes` | counts that a team collects |
+//! | `documents` | purchase orders and transfers |
 //! | `channels`, `catalogue`, `mapping`, `explain`, `off_sale`, `checkout`, `channel_test` | channels and what they show |
 //! | `conditions`, `attention` | the codes of everything that can be wrong; the list of it |
 //! | `errors` | the codes of errors, and their wording for merchants |
@@ -40,6 +41,7 @@ pub mod checkout;
 pub mod cluster;
 pub mod conditions;
 pub mod connect;
+pub mod documents;
 pub mod errors;
 pub mod explain;
 pub mod export;

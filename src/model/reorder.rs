@@ -49,6 +49,9 @@ pub struct ReorderLine {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub locations: BTreeMap<String, i64>,
     pub incoming: i64,
+    /// The incoming units that are past their due date. They do not count for `days_left` and `to_order`.
+    #[serde(default)]
+    pub overdue: i64,
     /// Units that were sold ahead of stock. `available` is lower by them, so they count as gone.
     #[serde(default)]
     pub preordered: i64,

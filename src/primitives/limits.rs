@@ -275,7 +275,9 @@ pub const UNDONE_PER_COMMAND_MAX: usize = 1_000;
 pub const UNDO_REASONS_MAX: usize = 20;
 /// Partial receipts of one line that keep their own time. Beyond it, the two oldest are merged.
 pub const ARRIVAL_BATCHES_MAX: usize = 8;
-/// Lines of one reference that goods are received against.
+/// Lines of a purchase order or a transfer.
+pub const DOCUMENT_LINES_MAX: usize = 50_000;
+/// Lines of one file or request that orders or receives goods.
 pub const RECEIPT_LINES_MAX: usize = 10_000;
 /// References that goods are received against, and the lines of single receipts. Beyond it, the oldest is forgotten.
 pub const RECEIPTS_MAX: usize = 100_000;

@@ -121,7 +121,7 @@ chapter("receive goods", async () => {
   await fill({ "Purchase order": "PO-101", Supplier: "Example Ceramics", List: "MUG-BLUE 24\nMUG-WHITE 24" });
   await press("Show the differences");
   await press("Apply");
-  await sees(page, "So far");
+  await sees(page, "48 units on the way");
   await follow("Receive");
   await follow("PO-101");
   await fill({ List: "MUG-BLUE 24\nMUG-WHITE 12" });

@@ -85,12 +85,10 @@ test("a delivery is not booked over one that came since its preview", async () =
   await page.goto("receive?reference=PO-1");
   await page.getByLabel("List").fill("JUG 5");
   await page.getByRole("button", { name: "Show the differences" }).click();
-  await page.getByLabel("Another partial receipt").click();
   await page.getByRole("button", { name: "Apply" }).waitFor();
   await node.api("POST", "/v1/imports/receipt?reference=PO-1&delivery=partial+receipt+2", "sku,arrived\nJUG,10\n");
   await page.getByRole("button", { name: "Apply" }).click();
   await sees(page, "20 units arrived for this order before");
-  await page.getByLabel("Another partial receipt").click();
   await page.route("**/changes/import", async (route) => {
     if (route.request().postData().includes("book=true")) {
       await page.getByLabel("Scan").fill("CUP");

@@ -175,7 +175,7 @@ task("Ben", "send a transfer", async () => {
 task("Ben", "receive a part of the transfer", async () => {
   await follow("Receive");
   await follow("T-1");
-  await sees(page, /On the way .*T-1 .*outlet 5/);
+  await sees(page, /From main. 5 units on the way.*at outlet/);
   await inspect(page, "incoming");
   await fill({ List: "SIM-002 2" });
   await press("Show the differences");
@@ -187,7 +187,7 @@ task("Ben", "receive the rest of the transfer", async () => {
   await follow("Receive");
   await follow("T-1");
   await press("All arrived");
-  await sees(page, "Received: 3 units");
+  await sees(page, "3 units received");
   await shop.shows({ "SIM-002": 7 });
   await follow(/^Stock$/);
   await field("Location").selectOption("outlet");

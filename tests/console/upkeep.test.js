@@ -98,7 +98,7 @@ task("Ann", "order goods", async () => {
   await fill({ "Purchase order": "PO-1", List: "SIM-002 10\nSIM-003 10" });
   await press("Show the differences");
   await press("Apply");
-  await sees(page, "So far");
+  await sees(page, "20 units on the way");
 });
 
 task("Ann", "receive a part, from a scanner that types a comma", async () => {
@@ -117,7 +117,7 @@ task("Ann", "receive a part, from a scanner that types a comma", async () => {
 task("Ann", "receive the rest", async () => {
   await follow("Receive");
   await press("All arrived");
-  await sees(page, "Received: 16 units");
+  await sees(page, "16 units received");
   await shop.shows({ "SIM-002": 35, "SIM-003": 35 });
 });
 

@@ -152,7 +152,7 @@ task("receive a further delivery", async () => {
   await click(role("link", "PO-101"));
   await type(field("List"), "SIM-011 24");
   await click(role("button", "Show the differences"));
-  await click(field("Another partial receipt"));
+  await sees(page, "this list comes on top");
   await click(role("button", "Apply"));
   await bothShow({ "SIM-011": 68, "SIM-060": 44 });
 });

@@ -139,7 +139,7 @@ pub(super) fn details(id: u64, change: &Change) -> ChangeDetails {
 }
 
 /// A change by its id or a token's change key, or the newest one. That is never a feed's file that changed nothing.
-fn find(data: &Data, id: &str, token: Option<&str>) -> Result<ChangeDetails, Problem> {
+pub(crate) fn find(data: &Data, id: &str, token: Option<&str>) -> Result<ChangeDetails, Problem> {
     let changes = data.changes.by_id();
     let by_number = || changes.get_key_value(&id.parse().ok()?);
     let is_idle = |change: &Change| change.header.feed.is_some() && change.header.is_idle;

@@ -25,8 +25,11 @@ use model::page::{ListPage, Paging};
 /// SKUs that an item of the list names.
 const PRODUCTS_MAX: usize = 50;
 
-/// The terms of a purchase order, from its last file that is not undone.
+/// The terms of a purchase order. Before release 0.5, they are those of its last file that is not undone.
 pub(super) fn terms(data: &Data, reference: &str) -> PurchaseTerms {
+    if let Some(document) = data.changes.documents.get(reference) {
+        return document.header.terms.clone();
+    }
     let standing = data.changes.by_id().values().filter(|change| change.undo.is_none());
     let last = standing
         .map(|change| &change.header)

@@ -19,6 +19,7 @@ use super::{outdated, receipt, spool};
 use crate::changes::change_type;
 use crate::changes::preview::Rehearsal;
 use crate::http::view::count;
+use crate::stock::documents::{expected_warning, expecting};
 use crate::{AdminApi, Problem, orders};
 use model::changes::{CountedLevelOrders, FileQuery, ImportQuery, Imported, Preview};
 use model::errors::decode_each;
@@ -161,12 +162,19 @@ impl Import {
     }
 
     /// The response before any row is tried.
-    fn initial_response(&self, plan: &Plan) -> Imported {
+    fn initial_response(&self, data: &Data, plan: &Plan) -> Imported {
         let listings = match &plan.rows {
             PlannedRows::Listings(rows) => {
                 Some(rows.iter().map(|lined| count(lined.row.specs.len())).sum())
             }
             _ => None,
+        };
+        let expected_by = match &plan.rows {
+            PlannedRows::Receipt { reference, lines, .. } => {
+                let arrived = lines.iter().filter(|lined| lined.row.arrived > Some(0));
+                expecting(data, reference, arrived.map(|lined| lined.row.sku.as_str()))
+            }
+            _ => Vec::new(),
         };
         let errors = self.errors(plan, &Tally::default());
         Imported {
@@ -177,7 +185,8 @@ impl Import {
             passed_over: plan.reading.left_out(),
             faults_codes: decode_each(&errors),
             faults: errors,
-            notes: plan.reading.notes(),
+            notes: plan.reading.notes().into_iter().chain(expected_warning(&expected_by)).collect(),
+            expected_by,
             listings,
             ..Imported::default()
         }
@@ -193,7 +202,7 @@ impl Import {
     }
 
     fn rehearse(&self, rehearsal: &mut Rehearsal, plan: Arc<Plan>) -> Result<Rehearsed, Problem> {
-        let (kind, mut response) = (plan.kind(), self.initial_response(&plan));
+        let (kind, mut response) = (plan.kind(), self.initial_response(rehearsal.data(), &plan));
         let mut header = ChangeHeader {
             kind,
             name: self.name.clone(),

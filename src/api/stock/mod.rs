@@ -2,6 +2,7 @@
 
 mod checks;
 pub(crate) mod days;
+pub(crate) mod documents;
 pub(crate) mod export;
 mod ledger;
 pub(crate) mod lifecycle;
@@ -39,7 +40,8 @@ pub(crate) const ROUTES: &[Route] = routes! {
     Read: get, list, movements, ledger::list, days::get, reorder::list, export::reorder::export, shortfalls::list,
         preorders::list, locations::get, location_kinds::list, export::export, export::channel::export, skus::get,
         lifecycle::kits, reservations::get, reservations::list, sales::get, value::get, export::value::export;
-    Stock: movements::post;
+    Read: documents::list, documents::lines;
+    Stock: documents::actions::post, movements::post;
     Write: reservations::post, reservations::confirm, reservations::release,
         reservations::extend, skus::put, lifecycle::rename, lifecycle::merge, lifecycle::archive,
         lifecycle::unarchive, locations::put, location_kinds::put;

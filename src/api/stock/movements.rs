@@ -10,6 +10,7 @@ use state::limits::{NAME_LEN_MAX, REQUEST_MOVEMENTS_MAX};
 use state::{Data, MovementOutcome};
 
 use super::checks::{MovementChecks, implausible};
+use super::documents::{expected_warning, expecting};
 use super::location_kinds::{count_warning, master, master_warning};
 use crate::http::extract::{Json, Query, RequestBody};
 use crate::http::problem::named_field;
@@ -138,6 +139,10 @@ fn warning(data: &Data, movement: &MovementRequest) -> Option<String> {
     match std::iter::once(location).chain(to_location).find_map(|at| master(data, sku, at)) {
         Some(erp) => Some(master_warning(&erp)),
         None if count.is_some() => count_warning(data, location),
+        None if *kind == Receipt => {
+            let reference = movement.reference.as_deref().unwrap_or_default();
+            expected_warning(&expecting(data, reference, std::iter::once(sku.as_str())))
+        }
         None => None,
     }
 }
@@ -235,6 +240,7 @@ fn decode_rejection(reason: &str) -> (RejectionCode, Option<String>) {
         (MovementRejection::Stockless.reason(), Code::NoOwnStock, Some("sku")),
         (MovementRejection::NotCommitted.reason(), Code::MoreThanCommitted, Some("quantity")),
         (MovementRejection::NotIncoming.reason(), Code::MoreThanIncoming, Some("quantity")),
+        (MovementRejection::NotInTransit.reason(), Code::MoreThanIncoming, Some("quantity")),
         (MovementRejection::OutOfBounds.reason(), Code::LimitReached, Some("quantity")),
         (MovementRejection::TooManyIncoming.reason(), Code::LimitReached, Some("reference")),
     ];

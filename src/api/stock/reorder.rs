@@ -1,10 +1,11 @@
-//! `/v1/reorder`: the SKUs that run out next. Incoming units have no date, so they count as if they came in time.
+//! `/v1/reorder`: the SKUs that run out next. Incoming units count as if they came in time, unless they are overdue.
 
 use axum::extract::State;
 use state::limits::{DAY_MS, QUANTITY_MAX};
 use state::stock::Stock;
 use state::{Data, Id};
 
+use super::documents::is_overdue;
 use crate::http::calendar::{self, Calendar};
 use crate::http::extract::{Json, Query};
 use crate::http::view;
@@ -57,6 +58,7 @@ pub(crate) struct Need<'a> {
     sku: &'a Id,
     stock: &'a Stock,
     incoming: i64,
+    overdue: i64,
     /// Units sold a day, in millionths.
     sales: i64,
     /// In thousandths.
@@ -77,6 +79,7 @@ pub(crate) struct Forecast {
     days: u32,
     calendar: Calendar,
     now: u64,
+    today: Option<jiff::civil::Date>,
 }
 
 impl Forecast {
@@ -86,7 +89,9 @@ impl Forecast {
         zone: Option<&str>,
     ) -> Result<Self, Problem> {
         let days = calendar::days(days.unwrap_or(DAYS_DEFAULT))?;
-        Ok(Self { admin: admin.clone(), days, calendar: Calendar::of(zone)?, now: now_ms() })
+        let (calendar, now) = (Calendar::of(zone)?, now_ms());
+        let today = calendar.day(now);
+        Ok(Self { admin: admin.clone(), days, calendar, now, today })
     }
 
     /// All SKUs that run out, in no order.
@@ -96,9 +101,18 @@ impl Forecast {
 
     fn need<'a>(&self, data: &Data, sku: &'a Id, stock: &'a Stock) -> Option<Need<'a>> {
         let levels = stock.levels.iter().filter(|(at, _)| data.counts_at(sku, stock, at));
-        let incoming = levels.map(|(_, level)| level.incoming()).fold(0, i64::saturating_add);
-        let (units, sales) =
-            (data.sellable(sku, stock).saturating_add(incoming), data.daily_sales(sku, stock));
+        let (mut incoming, mut overdue) = (0_i64, 0_i64);
+        for (reference, units) in levels.flat_map(|(_, level)| level.incoming) {
+            incoming = incoming.saturating_add(units);
+            if data.changes.documents.get(&reference).is_some_and(|one| is_overdue(one, self.today))
+            {
+                overdue = overdue.saturating_add(units);
+            }
+        }
+        let (units, sales) = (
+            data.sellable(sku, stock).saturating_add(incoming - overdue),
+            data.daily_sales(sku, stock),
+        );
         let demand = sales.saturating_mul(self.days.into()).saturating_add(999_999) / 1_000_000;
         let requested =
             demand.max(stock.margins.get().low_at.map_or(0, |low_at| low_at.saturating_add(1)));
@@ -114,11 +128,11 @@ impl Forecast {
             && !stock.status.is_stockless
             && data.kits.components(sku).is_none()
             && !(stock.is_blank() && self.admin.read().state().awaits_count(sku));
-        is_listed.then_some(Need { sku, stock, incoming, sales, days_left, to_order })
+        is_listed.then_some(Need { sku, stock, incoming, overdue, sales, days_left, to_order })
     }
 
     pub(crate) fn line(&self, data: &Data, need: &Need<'_>) -> ReorderLine {
-        let Need { sku, stock, incoming, sales, days_left, to_order } = *need;
+        let Need { sku, stock, incoming, overdue, sales, days_left, to_order } = *need;
         let kits = data.kits.containing(sku);
         let sellers = kits.iter().filter_map(|kit| data.stock.get(kit.as_str())).map(AsRef::as_ref);
         let mut listings = sellers.chain([stock]).flat_map(|stock| stock.listings.values());
@@ -140,6 +154,7 @@ impl Forecast {
             locations: levels.map(|(at, level)| (at.to_string(), level.available())).collect(),
             preordered: data.preordered(sku, stock).into_values().sum(),
             incoming,
+            overdue,
             sales_per_day: view::rounded(sales, 1e6),
             is_new,
             days_left: days_left.map(|days| view::rounded(days, 1e3)),

@@ -1,5 +1,6 @@
 //! `stockraft stock …`
 
+mod documents;
 pub(crate) mod export;
 mod incoming;
 pub(crate) mod locations;
@@ -96,6 +97,9 @@ pub(super) enum StockCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
+    /// Creates, edits, receives, closes and cancels purchase orders and transfers.
+    #[command(subcommand, after_help = "Example:\n  stockraft stock document list")]
+    Document(documents::DocumentCommand),
     /// Lists incoming purchase orders and transfers, or receives one in full.
     #[command(
         after_help = "Example:\n  stockraft stock incoming\n  stockraft stock incoming --arrived PO-101"
@@ -336,6 +340,7 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
             by_day(&target, &sku, days, time_zone).await?;
         }
         StockCommand::Reorder(args) => reorder::run(args).await?,
+        StockCommand::Document(command) => Box::pin(documents::run(command)).await?,
         StockCommand::Incoming(args) => incoming::run(args).await?,
         StockCommand::Locations(args) => locations::run(args).await?,
         StockCommand::Receive(args) => Box::pin(receive(*args)).await?,

@@ -52,6 +52,7 @@ fn lines(lines: &[ApiResponse<ReorderLine>]) -> Rows {
         table!(lines, [sku, available, incoming, sales_per_day, is_new, runs_out, to_order]);
     // Most ledgers have no pre-orders and one location. The name comes last, because it has spaces.
     let columns = [
+        lines.iter().any(|line| line.overdue > 0).then(|| table!(lines, [overdue])),
         lines.iter().any(|line| line.preordered > 0).then(|| table!(lines, [preordered])),
         lines.iter().any(|line| !line.locations.is_empty()).then(|| table!(lines, [locations])),
         Some(table!(lines, [name])),

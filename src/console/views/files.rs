@@ -24,8 +24,8 @@ use model::problem::RequestOption;
 pub(super) const ROWS_MAX: usize = 300;
 /// The choice that a field has no column. No heading is a space.
 const NO_COLUMN: &str = " ";
-/// The choice that a list replaces the earlier ones of its order. No delivery has that name.
-const TOTALS: &str = " ";
+/// The choice that goods belong to no open order.
+const NO_ORDER: &str = " ";
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -47,7 +47,9 @@ struct ImportForm {
     ordered: bool,
     supplier: Option<String>,
     due: Option<String>,
-    /// The name of a further delivery, or [`TOTALS`].
+    /// The open order that the goods belong to instead of `reference`, or [`NO_ORDER`].
+    order: Option<String>,
+    /// The name that the preview gave this partial receipt.
     delivery: Option<String>,
     new_skus: bool,
     skip_bad: bool,
@@ -70,6 +72,8 @@ struct PreviewPart<'a> {
     /// `None` for a list without a header.
     layout: Option<FileLayout>,
     earlier: Option<Earlier>,
+    /// The open orders that the goods may belong to.
+    offered: Vec<String>,
     /// The preview, or the reason why the file cannot be booked.
     outcome: Result<Imported, Rejection>,
 }
@@ -266,8 +270,8 @@ impl ImportForm {
             "receipt" => {
                 common(calls::import_receipt()).query(&location_query).query(&ReceiptQuery {
                     reference: self.reference.clone(),
-                    delivery: self.delivery.clone().filter(|name| name != TOTALS),
-                    replace: self.delivery.as_deref() == Some(TOTALS),
+                    delivery: self.delivery.clone(),
+                    replace: false,
                     new_skus: self.new_skus,
                     supplier: self.supplier.clone(),
                     due: self.due.clone(),
@@ -289,17 +293,20 @@ impl ImportForm {
         })
     }
 
-    /// The earlier deliveries of a receipt. Its list may then be a further one, or correct them.
+    /// The earlier deliveries of a receipt. Its list is always a further one.
     async fn earlier(&self, visit: &Visit) -> Result<Option<Earlier>, Rejection> {
         if self.kind != "receipt" || self.reference.trim().is_empty() {
             return Ok(None);
         }
         let details = visit.find(calls::get_receipt(self.reference.trim())).await?;
-        let Some(ReceiptDetails { deliveries, lines, .. }) = details else { return Ok(None) };
-        let mut names = (2..deliveries.len() + 3).map(|number| format!("partial receipt {number}"));
+        let (deliveries, lines) = details
+            .map(|ReceiptDetails { deliveries, lines, .. }| (deliveries, lines))
+            .unwrap_or_default();
+        let units: i64 = lines.iter().map(|line| line.arrived).sum();
+        let numbers = (1 + usize::from(units > 0))..(deliveries.len() + 3);
+        let mut names = numbers.map(|number| format!("partial receipt {number}"));
         let next_delivery = names.find(|name| !deliveries.contains(name)).unwrap_or_default();
-        let units = lines.iter().map(|line| line.arrived).sum();
-        Ok((units > 0 || self.ordered).then_some(Earlier { units, next_delivery }))
+        Ok(Some(Earlier { units, next_delivery }))
     }
 
     fn done(&self, imported: &Imported) -> Done {
@@ -336,6 +343,8 @@ pub(super) async fn import(visit: &Visit) -> Outcome {
     if let Some(time) = form.counted_at.as_deref().and_then(exact) {
         form.counted_at = Some(time.timestamp().to_string());
     }
+    let order = form.order.clone().filter(|name| name != NO_ORDER);
+    form.reference = order.clone().unwrap_or(form.reference);
     let chosen = visit.read_file().await?;
     let (name, bytes) = form.content(chosen.as_ref())?;
     let (sheet, encoding) = (form.sheet.clone(), form.encoding.clone());
@@ -352,15 +361,11 @@ pub(super) async fn import(visit: &Visit) -> Outcome {
     file.columns = form.columns(visit, &layout);
     let bytes = form.date_lines(layout.has_header || file.columns.is_some()).unwrap_or(bytes);
     let earlier = form.earlier(visit).await?;
-    // Another delivery may have taken the name since the preview, perhaps this very list. Then the person is asked again.
-    let is_free = |name: &String| {
-        earlier
-            .as_ref()
-            .is_some_and(|earlier| [TOTALS, &earlier.next_delivery].contains(&name.as_str()))
-    };
-    form.delivery = form.delivery.take().filter(is_free);
-    let is_open = earlier.is_some() && form.delivery.is_none();
-    let call = form.call(&name, &file, !form.book || is_open)?;
+    // Another delivery may have taken the name since the preview, perhaps this very list. Then it is previewed again.
+    let next = earlier.as_ref().map(|earlier| earlier.next_delivery.clone());
+    let is_stale = form.delivery != next;
+    form.delivery = next;
+    let call = form.call(&name, &file, !form.book || is_stale)?;
     let imported = match ImportForm::check_has_arrivals(&layout, &file) {
         Ok(()) => visit.upload(call, bytes).await,
         Err(rejection) => Err(rejection),
@@ -375,7 +380,9 @@ pub(super) async fn import(visit: &Visit) -> Outcome {
         Err(rejection) if !rejection.status.is_client_error() => return Err(rejection),
         outcome => outcome,
     };
-    let mut part = PreviewPart { visit, form: &form, layout: None, earlier, outcome };
+    let expected_by = outcome.iter().flat_map(|imported| imported.expected_by.clone());
+    let offered = order.into_iter().chain(expected_by).collect();
+    let mut part = PreviewPart { visit, form: &form, layout: None, earlier, offered, outcome };
     // The choices must stay in the form, so that the booking reads the same columns as its preview.
     let is_table = layout.has_header || !layout.sheets.is_empty() || part.has_choices();
     let may_be_table = part.outcome.is_err() && layout.headings.len() > 1 && chosen.is_some();

@@ -2,15 +2,14 @@
 
 use askama::Template;
 use serde::Deserialize;
-use serde_json::json;
 
 use super::channels::master::Masters;
-use super::{changes, files};
+use super::{files, receive};
 use crate::filters::{self, address, isolated};
-use crate::reply::{self, Done, Outcome, Rejection};
+use crate::reply::{self, Outcome, Rejection};
 use crate::visit::{Visit, whole};
 use client::calls;
-use model::changes::{Imported, ReceiptQuery};
+use model::documents::{DocumentAction, DocumentLineInput, DocumentRequest};
 use model::page::ListPage;
 use model::reorder::{ReorderLine, ReorderQuery};
 
@@ -42,26 +41,19 @@ pub(super) async fn page(visit: &Visit) -> Outcome {
 
 pub(super) async fn create(visit: &Visit) -> Outcome {
     let Purchase { reference, supplier, due, location } = visit.input()?;
-    let (reference, mut rows) = (reference.trim(), Vec::new());
+    let mut lines = Vec::new();
     for [sku, units] in visit.rows(["sku", "units"]) {
         if !matches!(units.trim(), "" | "0") {
-            rows.push(
-                json!({ "sku": sku, "expected": whole(&isolated(&sku), &units)? }).to_string(),
-            );
+            let quantity = whole(&isolated(&sku), &units)?;
+            lines.push(DocumentLineInput { sku, location: Some(location.clone()), quantity });
         }
     }
-    if rows.is_empty() {
+    if lines.is_empty() {
         return Err(Rejection::new("Enter the units to order."));
-    } else if visit.find(calls::get_receipt(reference)).await?.is_some() {
-        return Err(Rejection::new("A purchase order has this number already. Choose another."));
     }
-    let query =
-        ReceiptQuery { reference: reference.into(), supplier, due, ..ReceiptQuery::default() };
-    let call = calls::import_receipt()
-        .query(&query)
-        .query(&[("name", reference), ("location", &location)]);
-    let Imported { change, .. } = visit.upload(call, rows.join("\n").into()).await?;
-    let done =
-        Done::new(format!("{} is created, and its units count as incoming.", isolated(reference)));
-    Ok(changes::undoable(done, change).then(address("receive", &[("reference", reference)])).into())
+    let page = address("receive", &[("reference", reference.trim())]);
+    let action = DocumentAction::Create.into();
+    let request =
+        DocumentRequest { reference, action, lines, supplier, due, ..DocumentRequest::default() };
+    Ok(receive::send(visit, &request).await?.then(page).into())
 }

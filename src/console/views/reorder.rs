@@ -43,7 +43,7 @@ impl ReorderPage<'_> {
     fn end(line: &ReorderLine) -> (&'static str, String) {
         let day = line.runs_out.as_ref().and_then(|day| day.parse::<Date>().ok());
         match line.days_left.zip(day) {
-            _ if line.available + line.incoming <= 0 => ("bad", "Out now".into()),
+            _ if line.available + line.incoming <= line.overdue => ("bad", "Out now".into()),
             Some((days, day)) => {
                 let form = if days < 180.0 { "%b %-d" } else { "%b %-d, %Y" };
                 (if days < 14.0 { "warn" } else { "" }, day.strftime(form).to_string())

@@ -8,6 +8,7 @@
 //! | `actions` | API requests that are kept as a change |
 //! | `counts` | counted levels, and their undo |
 //! | `receipts` | goods that are expected and have arrived under a reference |
+//! | `documents` | purchase orders and transfers |
 //! | `edits` | edits in shops |
 //! | `listings` | mappings |
 //! | `skus` | texts of SKUs, and kits |
@@ -19,6 +20,7 @@
 
 mod actions;
 mod counts;
+pub mod documents;
 mod edits;
 mod feeds;
 mod legacy;
@@ -70,6 +72,7 @@ impl Engine {
             ChangeStep::ApplyStocktake(approval, header) => {
                 self.apply_stocktake(work, approval, header)
             }
+            ChangeStep::Document(command) => self.act_on_document(work, &command),
             ChangeStep::Undo(change) => self.begin_undo(work, change),
             ChangeStep::Feed(name, event) => self.feed_event(work, &name, event),
         }

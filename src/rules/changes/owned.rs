@@ -3,7 +3,7 @@
 use crate::changes::Changes;
 use crate::ledger::{Occurrence, SkuAt};
 use crate::machine::ownership::{GuardedData, owns};
-use crate::{Amount, Millis};
+use crate::{Amount, Millis, Stamp};
 
 owns! {
     changes_mut => changes: Changes,
@@ -20,9 +20,10 @@ impl GuardedData {
         self.changes_mut().outdate_feed(name);
     }
 
-    /// Moves the remembered receipts of a merged SKU.
-    pub(crate) fn merge_receipts(&mut self, from: &str, into: &str) {
+    /// Moves the remembered receipts and the document lines of a merged SKU.
+    pub(crate) fn merge_receipts(&mut self, from: &str, into: &str, stamp: Stamp) {
         self.changes_mut().merge_singles(from, into);
+        self.changes_mut().merge_document_lines(from, into, stamp);
     }
 
     /// Stores the units that a count has absorbed, so that its undo can record them.

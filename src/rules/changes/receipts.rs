@@ -7,12 +7,13 @@
 //! outside any file: by single movements, or in an ERP. They are stored apart, and added to a line
 //! when it is read.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use super::undo::UndoRow;
 use crate::MovementOutcome;
 use crate::ledger::{MovementKind, MovementRejection, Occurrence};
-use crate::limits::{QUANTITY_MAX, RECEIPT_KEEP_MS, RECEIPT_LINES_MAX};
+use crate::limits::{DOCUMENT_LINES_MAX, QUANTITY_MAX, RECEIPT_KEEP_MS, RECEIPT_LINES_MAX};
 use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
@@ -49,15 +50,16 @@ impl Data {
     ) -> i64 {
         let ReceivedLine { sku, location, .. } = reported;
         let levels = self.stock.get(sku.as_str()).into_iter().flat_map(|stock| stock.levels.keys());
-        let surplus = levels.filter(|other| self.arrives_for(sku, other, location)).map(|other| {
-            let mut line = receipt
-                .lines
-                .get(&(sku.clone(), other.as_str().into()))
-                .cloned()
-                .unwrap_or_default();
-            self.changes.add_singles([reference, sku, &other], &mut line);
-            (line.total() - line.expected.unwrap_or(0)).max(0)
-        });
+        let surplus =
+            levels.filter(|other| self.arrives_for(reference, sku, other, location)).map(|other| {
+                let mut line = receipt
+                    .lines
+                    .get(&(sku.clone(), other.as_str().into()))
+                    .cloned()
+                    .unwrap_or_default();
+                self.changes.add_singles([reference, sku, &other], &mut line);
+                (line.total() - line.expected.unwrap_or(0)).max(0)
+            });
         surplus.fold(0, i64::saturating_add)
     }
 
@@ -98,6 +100,8 @@ impl Engine {
         previous.follow(&self.data.names.renames);
         let (mut receipt, before) = (previous.clone(), work.effects.movements.len());
         let cause = alloc::format!("change:{change}");
+        let lines_max = if self.before_0_5() { RECEIPT_LINES_MAX } else { DOCUMENT_LINES_MAX };
+        let document = self.data.document_undo(reference);
         let mut outcomes = Vec::new();
         for reported in lines {
             let key = (reported.sku.clone(), reported.location.clone());
@@ -106,7 +110,7 @@ impl Engine {
                 .changes
                 .add_singles([reference, &reported.sku, &reported.location], &mut receipt_line);
             let mut line = receipt_line.clone();
-            let recorded = if receipt.lines.len() < RECEIPT_LINES_MAX {
+            let recorded = if receipt.lines.len() < lines_max {
                 let elsewhere = self.data.unexpected_elsewhere(reference, &receipt, reported);
                 self.receive_line(
                     work,
@@ -132,11 +136,21 @@ impl Engine {
                 receipt.lines.insert(key, line);
             }
         }
-        if receipt != previous {
+        let has_moved = !self.before_0_5() && work.effects.movements.len() > before;
+        if receipt != previous || has_moved {
             (receipt.change, receipt.retained_until) = (change, work.stamp.now + RECEIPT_KEEP_MS);
             self.data.changes_mut().put_receipt(reference, &receipt);
             done.extend(self.rows_of_movements(work, before, None));
             done.push(UndoRow::Receipt { reference: reference.into(), previous });
+            if !self.before_0_5() {
+                self.data.undo_corrections_as_transfers(reference, done);
+                done.insert(0, UndoRow::Document(Box::new(document)));
+                self.record_document_change(work, reference, change);
+                let document = self.data.changes_mut().update_document(reference, work.stamp);
+                for (sku, location) in receipt.lines.keys() {
+                    document.line_mut(sku, location);
+                }
+            }
         }
         outcomes
     }
@@ -169,14 +183,26 @@ impl Engine {
         // A movement of the kind `incoming` may have said what is expected.
         let announced = self.data.incoming(sku, location, reference);
         let is_news = announced > (line.expected.unwrap_or(0) - line.of_files()).max(0);
-        let announced = is_news.then(|| announced.saturating_add(line.total()));
-        let expected = expected.or(announced).or(line.expected);
+        let known = announced.saturating_add(line.total());
+        // A transfer expects the units that were sent, whatever a file says.
+        let is_transfer = self.data.is_transferred(reference, sku);
+        if is_transfer && arrived.is_none() && expected.is_some_and(|units| units != known) {
+            return Err(MovementRejection::NotInTransit);
+        }
+        let (expected, elsewhere) = if is_transfer {
+            (Some(known), 0)
+        } else {
+            (expected.or(is_news.then_some(known)).or(line.expected), elsewhere)
+        };
         if let Some(units) = *arrived {
             let mut arrival = line.arrived.get(delivery).cloned().unwrap_or_default();
             let mut next = line.clone();
             next.arrived.entry(delivery.into()).or_default().units = units;
             self.data.changes.add_singles([reference, sku, location], &mut next);
             let more = units - arrival.units + next.only_in_erp() - line.only_in_erp();
+            if is_transfer && more > self.data.in_transit(reference, sku) {
+                return Err(MovementRejection::NotInTransit);
+            }
             let receipt = movement(work, MovementKind::Receipt, more);
             self.change_arrival(work, &receipt, &mut arrival, done)?;
             line.arrived.insert(delivery.into(), Arrival { units, ..arrival });

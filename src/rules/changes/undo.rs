@@ -65,13 +65,16 @@ impl Engine {
             ));
         }
         let references = change.header.references.iter();
-        let mut receipts = references.filter_map(|reference| changes.receipt(reference));
+        let mut newest = references.map(|reference| {
+            let document = changes.documents.get(reference.as_str());
+            let of_receipt = changes.receipt(reference).map_or(0, |receipt| receipt.change);
+            of_receipt.max(document.map_or(0, |document| document.header.change))
+        });
         if change.header.kind == ChangeKind::Receipt
-            && let Some(later) = receipts.find(|receipt| receipt.change > id)
+            && let Some(later) = newest.find(|newest| *newest > id)
         {
             return Reply::Rejected(alloc::format!(
-                "change {} has changed the same receipt since: undo that first",
-                later.change
+                "change {later} has changed the same receipt since: undo that first"
             ));
         }
         let (by, at, index) = (work.token.clone(), work.stamp.now, work.stamp.index);
@@ -192,6 +195,10 @@ impl Engine {
             }
             UndoRow::Returned(taken) => self.undo_return(work, change, &taken),
             UndoRow::Renamed { from, into } => self.undo_rename(work, change, from, into),
+            UndoRow::Document(undo) => {
+                self.undo_document(work, *undo);
+                Ok(())
+            }
             UndoRow::Edited(edited) => self.undo_edited(work, &edited),
             UndoRow::Live { channel } => self.set_shadow(work, &channel, true).map(drop),
             UndoRow::Mapped(mapped) => self.undo_mapped(work, mapped),
@@ -319,12 +326,11 @@ impl Engine {
                 alloc::format!("{sku:?} at {location}: {}", rejection.reason())
             })?;
         }
+        self.undo_departure(work, moved, back);
         if back != units {
             let what = if *kind == Sale { "been shipped or cancelled" } else { "arrived" };
-            return Err(alloc::format!(
-                "{sku:?} at {here}: {} of {units} have {what} since",
-                units - back
-            ));
+            let gone = units - back;
+            return Err(alloc::format!("{sku:?} at {here}: {gone} of {units} have {what} since"));
         }
         if let Some(key) = &moved.key {
             self.data.forget_movement(key);

@@ -181,6 +181,47 @@ pub fn committed_has_owners(state: &Engine, movements: &[Movement]) -> Result<()
     Ok(())
 }
 
+/// All incoming units are on a line of their reference's document, and add up to its open units.
+pub fn incoming_has_documents(data: &Data) -> Result<(), String> {
+    if data.before_0_5() {
+        return Ok(());
+    }
+    let (documents, mut sums) = (&data.changes.documents, BTreeMap::<crate::Id, i64>::new());
+    for (sku, stock) in data.stock.iter() {
+        for (location, level) in stock.levels.iter() {
+            for (reference, units) in level.incoming {
+                let (document, key) = (documents.get(&reference), (sku.clone(), location.clone()));
+                if document.is_none_or(|document| !document.lines.contains_key(&key)) {
+                    return Err(alloc::format!("{reference:?} lacks {sku} at {location}"));
+                }
+                *sums.entry(reference).or_default() += units;
+            }
+        }
+    }
+    for (reference, document) in documents.entries().iter() {
+        let (open, sum) = (document.open, sums.get(reference).copied().unwrap_or(0));
+        if open != sum {
+            return Err(alloc::format!("{reference:?} has {open} open and {sum} incoming"));
+        }
+    }
+    Ok(())
+}
+
+/// A transfer has no more units in transit than its movements have taken off the shelves. `movements` must be all of
+/// them. The reference must have no other goods, and no count may include one of its corrections.
+pub fn transfer_creates_no_units(
+    data: &Data,
+    reference: &str,
+    movements: &[Movement],
+) -> Result<(), String> {
+    let own = movements.iter().filter(|line| line.reference.as_deref() == Some(reference));
+    let shelved: i64 = own.map(|line| line.kind.on_hand_sign().unwrap_or(0) * line.quantity).sum();
+    match shelved + data.changes.documents.get(reference).map_or(0, |document| document.open) {
+        ..=0 => Ok(()),
+        created => Err(alloc::format!("{reference:?} has created {created} units")),
+    }
+}
+
 /// No SKU, set id or kit has a name that was given up.
 pub fn names_are_current(data: &Data) -> Result<(), String> {
     let ids = data

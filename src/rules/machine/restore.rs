@@ -48,6 +48,7 @@ impl Data {
         // Under the rules of 0.4, the first command would end the backup's timers, and put sold units back on sale.
         // Older backups wait for the leader's switch, which migrates them.
         if plan.copy_of.is_some() || !self.before_0_4() {
+            self.changes.documents = self.documents().into_owned();
             self.versions.switch(RELEASE_0_5);
         }
         self.renew_identity(plan);

@@ -62,6 +62,7 @@ impl Engine {
     /// Switches the cluster to a later version, and migrates its data.
     pub fn use_version(&mut self, work: &mut Work, version: u32) -> Reply {
         let (was_before_0_3, was_before_0_4) = (self.before_0_3(), self.before_0_4());
+        let was_before_0_5 = self.before_0_5();
         self.data.versions_mut().switch(version);
         // Logs that go from 0.2 straight to 0.4 were applied in this order.
         if was_before_0_4 && !self.before_0_4() {
@@ -69,6 +70,9 @@ impl Engine {
         }
         if was_before_0_3 && !self.before_0_3() {
             self.find_spaced_skus(work);
+        }
+        if was_before_0_5 && !self.before_0_5() {
+            self.migrate_references();
         }
         Reply::Done
     }

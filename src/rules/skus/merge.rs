@@ -163,7 +163,7 @@ impl Engine {
         let earlier = self.data.names.renames.last();
         let previous = PreviousSku { name: from.clone(), newest, sides: plan.sides.clone() };
         self.data.rename_sku(work.stamp.index, previous, into);
-        self.data.merge_receipts(from, into);
+        self.data.merge_receipts(from, into, work.stamp);
         self.follow_owed(from, earlier);
         self.follow_policies(work, into, earlier);
         self.merge_stocktake_lines(work, from, into, plan.is_rename);

@@ -252,6 +252,7 @@ impl Engine {
             self.admit_stock(work, pending.sku)?;
         }
         let (origin, mut recorded) = (self.booker(work, pending), Vec::new());
+        let first = work.effects.movements.len();
         // Most bookings concern one SKU that has stock already. It is changed in place.
         let is_plain = pending.parts.is_empty()
             && pending.remainder == 0
@@ -266,6 +267,7 @@ impl Engine {
             self.record_short(pending.sku, owes);
             self.record_share(work, pending);
             pending.record(work, pending.sku, [movement]);
+            self.update_documents(work, first);
             return Ok(());
         }
         // Copies are changed, so that a refusal of one component leaves all as they were.
@@ -288,6 +290,7 @@ impl Engine {
             self.put_stock(work, sku, stock);
             pending.record(work, sku, lines);
         }
+        self.update_documents(work, first);
         Ok(())
     }
 

@@ -104,13 +104,22 @@ impl Data {
         waiting.filter(|(_, units)| *units > 0).collect()
     }
 
-    /// Returns true if goods that arrive at one location are no longer expected at another. Otherwise pre-orders, or a
+    /// Returns true if goods that arrive at one location are no longer expected at another. Otherwise a transfer, pre-orders, or a
     /// sum of both locations, would count them twice.
-    pub(crate) fn arrives_for(&self, sku: &str, location: &str, other: &str) -> bool {
+    pub(crate) fn arrives_for(
+        &self,
+        reference: &str,
+        sku: &str,
+        location: &str,
+        other: &str,
+    ) -> bool {
         let has_both = |sum: &[String]| {
             [location, other].iter().all(|at| sum.iter().any(|location| location == at))
         };
-        location != other && (self.preorders(sku).is_some() || self.sums().any(has_both))
+        location != other
+            && (self.preorders(sku).is_some()
+                || self.sums().any(has_both)
+                || self.may_be_transferred(reference, sku))
     }
 }
 
@@ -122,8 +131,10 @@ impl Engine {
         let (Some(reference), Some(stock)) = (reference, self.data.stock.get(sku)) else { return };
         let mut rest =
             receipt.quantity - work.effects.movements.last().map_or(0, |last| last.arrived);
-        let others =
-            stock.levels.packed().filter(|(at, _)| self.data.arrives_for(sku, location, at));
+        let others = stock
+            .levels
+            .packed()
+            .filter(|(at, _)| self.data.arrives_for(reference, sku, location, at));
         let expected =
             others.filter_map(|(at, level)| Some((at, *level.get().incoming.get(reference)?)));
         for (other, expected) in expected.collect::<Vec<_>>() {

@@ -282,6 +282,7 @@ impl Engine {
         if kind.is_physical() {
             self.data.check_may_have_stock(sku).map_err(MovementRejection::reason)?;
         }
+        self.data.check_transit(request, earlier).map_err(MovementRejection::reason)?;
         let parts = self.requested_parts(request, earlier)?;
         if matches!(kind, MovementKind::Cancellation | MovementKind::Fulfilment) {
             let own = parts.is_empty().then(|| (sku.clone(), Amount::ONE));

@@ -7,6 +7,7 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `actions` | API requests that are kept as a change |
+//! | `documents` | purchase orders and transfers |
 //! | `receipts` | expected and arrived goods |
 //! | `listings`, `skus` | rows that edit the listings or the data of a SKU |
 //! | `live` | quantities from before a channel went live |
@@ -15,6 +16,7 @@
 //! | `stocktakes` | counts that a team collects |
 
 pub mod actions;
+pub mod documents;
 pub mod feeds;
 pub mod listings;
 pub mod live;
@@ -23,6 +25,7 @@ pub mod skus;
 pub mod stocktakes;
 pub mod undo;
 
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -32,6 +35,7 @@ use serde::{Deserialize, Serialize};
 use types::policy::Policy;
 
 use crate::changes::actions::ActionName;
+use crate::changes::documents::{DocumentCommand, Documents};
 use crate::changes::feeds::{FeedEvent, HeldFile, StockFeed};
 use crate::changes::listings::SkuListings;
 use crate::changes::live::PreviousQuantity;
@@ -65,6 +69,9 @@ pub enum ChangeStep {
     /// Begins the change that applies a stocktake, or goes on with it.
     #[serde(rename = "since 5: ApplyStocktake")]
     ApplyStocktake(stocktakes::StocktakeApproval, ChangeHeader),
+    /// Acts on a purchase order or a transfer, as one whole change.
+    #[serde(rename = "since 5: Document")]
+    Document(Box<DocumentCommand>),
 }
 
 /// The rows of one piece.
@@ -253,6 +260,9 @@ pub struct Changes {
     /// Stocktakes by id.
     #[serde(with = "formats::since_5")]
     pub stocktakes: Arc<BTreeMap<u64, stocktakes::Stocktake>>,
+    /// Purchase orders and transfers, by reference.
+    #[serde(with = "formats::since_5")]
+    pub documents: Documents,
 }
 
 impl Changes {
@@ -331,6 +341,7 @@ impl Changes {
             self.forget(*id);
         }
         self.receipts.expire(now, |receipt| receipt.get().retained_until);
+        self.documents.expire(now, |document| document.retained_until(now));
         self.singles.expire(now, |singles| singles.retained_until);
     }
 
@@ -348,6 +359,9 @@ impl Changes {
         }
         for (n, writes, entries) in self.singles.entries().buckets() {
             visitor.bucket("single receipts", n, writes, &entries);
+        }
+        for (n, writes, entries) in self.documents.entries().buckets() {
+            visitor.bucket("documents", n, writes, &entries);
         }
         for (n, writes, entries) in self.held.buckets() {
             visitor.bucket("held files", n, writes, &entries);

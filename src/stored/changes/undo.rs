@@ -17,6 +17,7 @@ use types::movement::MovementKind;
 use types::policy::Policy;
 
 use crate::changes::actions::TakenReturn;
+use crate::changes::documents::DocumentUndo;
 use crate::changes::listings::Mapped;
 use crate::changes::receipts::Receipt;
 use crate::changes::skus::Edited;
@@ -62,6 +63,9 @@ pub enum UndoRow {
     /// It archived a SKU, ended the tracking of its stock, or did the opposite.
     #[serde(rename = "since 5: Status")]
     Status { sku: String, previous: SkuEdit },
+    /// It changed a purchase order or a transfer.
+    #[serde(rename = "since 5: Document")]
+    Document(Box<DocumentUndo>),
 }
 
 /// The part of a [`Movement`] that its opposite needs.
@@ -108,6 +112,9 @@ impl UndoRow {
             Self::Count { sku, .. } | Self::Status { sku, .. } => renames.follow(sku, change),
             Self::Moved(Moved { sku, added, .. }) => renames.follow(sku, change.max(*added)),
             Self::Receipt { previous, .. } => previous.follow(renames),
+            Self::Document(undo) => {
+                undo.recalled.iter_mut().for_each(|line| renames.follow(&mut line.sku, change));
+            }
             Self::Mapped(mapped) => mapped.follow(renames, change),
             Self::Policies { previous, policies } => {
                 renames.follow_policies(previous, change);

@@ -319,6 +319,8 @@ pub enum MovementRejection {
     NotCommitted,
     /// More units are taken off the incoming ones than there are.
     NotIncoming,
+    /// A transfer would deliver more units than it has sent.
+    NotInTransit,
     /// A kit has no stock of its own.
     Kit,
     /// A person said that the SKU has no stock.
@@ -337,6 +339,9 @@ impl MovementRejection {
             Self::TooManyIncoming => "too many shipments are on their way to this location",
             Self::NotCommitted => "more than is committed",
             Self::NotIncoming => "more than is incoming under this reference",
+            Self::NotInTransit => {
+                "the transfer has another quantity in transit: edit it first, or use another reference"
+            }
             Self::Kit => types::errors::ErrorCode::BundleHasNoStock.text(),
             Self::Stockless => types::errors::ErrorCode::SkuStockless.text(),
             Self::Quantity => {

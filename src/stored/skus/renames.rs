@@ -241,6 +241,10 @@ impl Command {
                 }
                 _ => {}
             },
+            Command::Change { step: ChangeStep::Document(command), .. } => {
+                command.lines.iter_mut().for_each(|line| update(&mut line.sku));
+                command.departures.iter_mut().for_each(|line| update(&mut line.sku));
+            }
             Command::Change { step: ChangeStep::Piece { rows, .. }, .. } => match rows {
                 ChangeRows::Levels(rows) => rows.iter_mut().for_each(|row| update(&mut row.sku)),
                 ChangeRows::Movements(rows) => rows.iter_mut().for_each(|row| update(&mut row.sku)),

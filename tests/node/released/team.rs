@@ -57,6 +57,15 @@ pub(super) async fn resume(node: &Node, credentials: &Value) {
     }
     sign_in(node, json!({ "name": "Ann", "password": PASSWORD })).await;
     accept(node, "Bob", &credentials["invitation"]).await;
+    let edit = async |quantity: i64| {
+        let lines = json!([{ "sku": "JUG", "quantity": quantity }]);
+        let request = json!({ "reference": "T-1", "action": "edit", "lines": lines });
+        node.post("/v1/documents/actions", &request).await.status
+    };
+    // Only the history knows the origin of this transfer.
+    testkit::until_true("the switch allows an edit", async || edit(2).await == 200).await;
+    assert_eq!(node.get("/v1/stock/JUG").await["locations"]["main"]["on_hand"], 18);
+    assert_eq!(edit(5).await, 200);
     for reference in ["T-1", "PO-2"] {
         send(node, "POST", &format!("/v1/incoming/arrived?reference={reference}"), &json!({}))
             .await;

@@ -196,7 +196,9 @@ impl Variants {
                     ChangeStep::Begin(header) => self.record("kinds of change", &header.kind),
                     ChangeStep::Piece { rows, .. } => self.record("rows of changes", rows),
                     ChangeStep::Feed(_, event) => self.record("feed events", event),
-                    ChangeStep::Undo(_) | ChangeStep::ApplyStocktake(..) => {}
+                    ChangeStep::Undo(_)
+                    | ChangeStep::ApplyStocktake(..)
+                    | ChangeStep::Document(_) => {}
                 }
             }
             (Command::Catalogue { request, .. }, _) => self.record("catalogue requests", request),

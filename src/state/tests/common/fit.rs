@@ -55,7 +55,10 @@ pub fn fit(node: &Node, mut command: Command) -> Command {
         }
         // A node stops before it applies a later version.
         Command::UseVersion(version) => *version = LATEST_KNOWN.min(*version),
-        Command::Change { step: ChangeStep::Begin(_) | ChangeStep::Feed(..), .. }
+        Command::Change {
+            step: ChangeStep::Begin(_) | ChangeStep::Feed(..) | ChangeStep::Document(_),
+            ..
+        }
         | Command::Request { .. }
         | Command::Seed { .. }
         | Command::PutChannel { .. }

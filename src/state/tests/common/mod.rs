@@ -146,6 +146,7 @@ impl Node {
         state::machine::invariant::orders_are_settled(self.state.data())?;
         state::machine::invariant::committed_has_owners(&self.state, &self.movements)?;
         state::machine::invariant::reserved_is_held(self.state.data())?;
+        state::machine::invariant::incoming_has_documents(self.state.data())?;
         state::machine::invariant::names_are_current(self.state.data())?;
         state::machine::invariant::shares_add_up(self.state.data())?;
         state::machine::invariant::escrow_adds_up(self.state.data())?;

@@ -1,5 +1,6 @@
 //! Promise: the units on hand are the newest count that stands plus the later movements, in any order of arrival.
 
+mod documents;
 mod model;
 mod stocktakes;
 mod warehouse;

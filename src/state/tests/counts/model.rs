@@ -4,6 +4,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
 use state::Millis;
+use state::changes::documents::{DocumentVerb, Ending};
 use state::ledger::MovementKind;
 use state::limits::LEVEL_COUNTS_MAX;
 
@@ -36,6 +37,10 @@ enum Event {
     WrongReceipt(Sku, i64),
     /// A right receipt is lowered by mistake later, and that is undone later still.
     WrongCorrection(Sku, i64),
+    /// A transfer has too many units. It is corrected, and then cancelled by mistake, which is undone.
+    Transfer(Sku, i64),
+    /// An order is delivered short, received in full by mistake, and closed after the undo.
+    ShortOrder(Sku, i64),
     Merge(Sku, Sku),
 }
 
@@ -54,6 +59,8 @@ fn event() -> impl Strategy<Value = Event> {
         2 => (sku(), 0..9i64, few()).prop_map(|(sku, units, surplus)| Event::Receipt { sku, units, surplus }),
         1 => (sku(), few()).prop_map(|(sku, units)| Event::WrongReceipt(sku, units)),
         2 => (sku(), few()).prop_map(|(sku, units)| Event::WrongCorrection(sku, units)),
+        2 => (sku(), few()).prop_map(|(sku, units)| Event::Transfer(sku, units)),
+        1 => (sku(), few()).prop_map(|(sku, units)| Event::ShortOrder(sku, units)),
         2 => select(vec![Event::Merge("MUG", "TWIN"), Event::Merge("TWIN", "MUG")]),
     ]
 }
@@ -122,6 +129,34 @@ impl Story {
         }
     }
 
+    fn transfer(&mut self, at: Millis, sku: Sku, units: i64, delay: usize) {
+        let reference = format!("T{at}");
+        // Wrong counts can leave too few units to send.
+        if self.ledger.level(sku).on_hand < 2 * units {
+            return;
+        }
+        self.truths.push((at, Truth::Moved(sku, -units)));
+        self.ledger.document(&reference, DocumentVerb::Create, &[(sku, 2 * units)]);
+        self.after(delay, move |story| {
+            story.ledger.document(&reference, DocumentVerb::Edit, &[(sku, units)]);
+            let mistake =
+                story.ledger.document(&reference, DocumentVerb::End(Ending::Cancelled), &[]);
+            story.undo_after(delay, mistake);
+        });
+    }
+
+    fn short_order(&mut self, at: Millis, sku: Sku, units: i64, delay: usize) {
+        let reference = format!("PO{at}");
+        self.truths.push((at, Truth::Moved(sku, units)));
+        self.ledger.document(&reference, DocumentVerb::Create, &[(sku, 2 * units)]);
+        self.ledger.document(&reference, DocumentVerb::Receive, &[(sku, units)]);
+        let mistake = self.ledger.document(&reference, DocumentVerb::Receive, &[]);
+        self.after(delay, move |story| {
+            story.ledger.undo(mistake);
+            story.ledger.document(&reference, DocumentVerb::End(Ending::Closed), &[]);
+        });
+    }
+
     fn happens(&mut self, event: Event, delay: usize) {
         let at = self.ledger.moment();
         let reference = at.to_string();
@@ -179,6 +214,8 @@ impl Story {
                     story.undo_after(delay, change);
                 });
             }
+            Event::Transfer(sku, units) => self.transfer(at, sku, units, delay),
+            Event::ShortOrder(sku, units) => self.short_order(at, sku, units, delay),
             Event::Merge(from, into) if self.merged_at.is_none() => {
                 self.merged_at = Some(at);
                 self.truths.push((at, Truth::Merged));

@@ -1,0 +1,203 @@
+//! `/v1/documents/actions`: resolves the names in an action, and lets the state decide it.
+
+use std::collections::BTreeSet;
+
+use axum::extract::State;
+use axum::http::HeaderMap;
+use state::changes::documents::{
+    Departure, Document, DocumentCommand, DocumentUnits, DocumentVerb, Ending, LineDeparture,
+};
+use state::changes::{ChangeStep, PurchaseTerms};
+use state::ledger::MovementKind;
+use state::limits::{NAME_LEN_MAX, RECEIPT_LINES_MAX};
+use state::{Data, Id, Key};
+
+use super::{destinations, find, keeping_erp, master, missing};
+use crate::http::extract::{Json, RequestBody};
+use crate::http::propose::idempotency;
+use crate::imports::names::spelt_like;
+use crate::imports::run::begun;
+use crate::stock::location_kinds::master_warning;
+use crate::stock::locations::known_locations;
+use crate::{AdminApi, Problem, changes};
+use model::documents::{DocumentAction, DocumentRequest, DocumentResult};
+use node::replica::history::History;
+
+fn invalid(reason: &str) -> Problem {
+    Problem::unprocessable("invalid", reason)
+}
+
+/// Creates, edits, receives, closes or cancels a purchase order or a transfer. That is one change, which can be undone.
+///
+/// Nothing is changed if a line is refused. A transfer cannot receive more than is in transit.
+#[utoipa::path(post, path = "/v1/documents/actions", operation_id = "act_on_document", tag = "changes",
+    request_body = DocumentRequest,
+    params(("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    responses((status = 200, body = DocumentResult), (status = 400, body = Problem), (status = 404, body = Problem),
+        (status = 422, description = "A line is refused, nothing is open, or the document has another version", body = Problem)))]
+pub(crate) async fn post(
+    State(admin): State<AdminApi>,
+    headers: HeaderMap,
+    body: RequestBody,
+) -> Result<Json<DocumentResult>, Problem> {
+    let request: DocumentRequest = body.json()?;
+    let digest = match idempotency(&headers, &body.0)? {
+        Some((key, content)) => connectors::key(&[key, content].concat()),
+        None => connectors::key(crate::random_id()?.as_bytes()),
+    };
+    admin.barrier().await?;
+    let planned =
+        admin.read_state(move |frozen, history| plan(&frozen.data, history, &request, digest));
+    let (command, warning) = planned.await?;
+    let step = ChangeStep::Document(Box::new(command));
+    let id = begun(&admin.step(step, changes::token(&headers)?).await?)?;
+    let change = changes::find(admin.read().state().data(), &id.to_string(), None)?;
+    Ok(Json(DocumentResult { change, warning }))
+}
+
+/// Checks the parts of a request that need no state.
+fn verb_of(request: &DocumentRequest) -> Result<DocumentVerb, Problem> {
+    let verb = match request.action.known() {
+        Some(DocumentAction::Create) => DocumentVerb::Create,
+        Some(DocumentAction::Edit) => DocumentVerb::Edit,
+        Some(DocumentAction::Receive) => DocumentVerb::Receive,
+        Some(DocumentAction::Close) => DocumentVerb::End(Ending::Closed),
+        Some(DocumentAction::Cancel) => DocumentVerb::End(Ending::Cancelled),
+        None => return Err(invalid("action: write create, edit, receive, close or cancel")),
+    };
+    let (is_new, lines) = (verb == DocumentVerb::Create, &request.lines);
+    let reason = if is_new && !(1..=NAME_LEN_MAX).contains(&request.reference.trim().len()) {
+        format!("reference: 1 to {NAME_LEN_MAX} bytes")
+    } else if request.supplier.as_ref().is_some_and(|name| name.len() > NAME_LEN_MAX) {
+        format!("supplier: at most {NAME_LEN_MAX} bytes")
+    } else if lines.len() > RECEIPT_LINES_MAX || is_new && lines.iter().all(|one| one.quantity == 0)
+    {
+        format!("lines: give 1 to {RECEIPT_LINES_MAX} with a quantity")
+    } else if matches!(verb, DocumentVerb::End(_)) && !lines.is_empty() {
+        "lines: this action ends all lines; edit the document to end some".into()
+    } else {
+        return Ok(verb);
+    };
+    Err(invalid(&reason))
+}
+
+/// The command for a request, and its warning.
+fn plan(
+    data: &Data,
+    history: &History,
+    request: &DocumentRequest,
+    digest: Key,
+) -> Result<(DocumentCommand, Option<String>), Problem> {
+    let (verb, all, new) = (verb_of(request)?, data.documents(), Document::default());
+    let (reference, document) = match find(&all, &request.reference) {
+        Some(found) => found,
+        None if verb == DocumentVerb::Create => (request.reference.trim().into(), &new),
+        None => return Err(missing(&request.reference)),
+    };
+    let is_receipt = verb == DocumentVerb::Receive;
+    if !is_receipt && let Some(erp) = keeping_erp(data, document) {
+        let reason = format!("{erp} keeps {reference:?}: change it there");
+        return Err(Problem::unprocessable("rejected", reason));
+    }
+    let due = request.due.as_deref().map(str::parse::<jiff::civil::Date>).transpose();
+    let due = due.map_err(|_| invalid("due: write a day, such as 2027-01-31"))?;
+    let due = due.map(|day| day.to_string()).or(request.clear_due.then(String::new));
+    let locations = known_locations(data);
+    let lines = lines(data, document, request, &locations)?;
+    let surplus = lines.iter().find(|line| {
+        is_receipt && line.units > data.incoming(&line.sku, &line.location, &reference)
+    });
+    let surplus = surplus.map(|DocumentUnits { sku, location, .. }| {
+        format!("more of {sku:?} arrived than was expected at {location:?}")
+    });
+    let origin = request.from_location.as_ref().map(|name| location(&locations, name));
+    let command = DocumentCommand {
+        departures: departures(data, history, &reference, document)?,
+        reference: reference.into(),
+        verb,
+        digest,
+        version: request.version,
+        terms: PurchaseTerms { supplier: request.supplier.clone(), due },
+        origin: origin.transpose()?,
+        lines,
+    };
+    Ok((command, master(data, document).map(|erp| master_warning(&erp)).or(surplus)))
+}
+
+/// A known location, in the ledger's spelling.
+fn location(known: &BTreeSet<String>, name: &str) -> Result<String, Problem> {
+    if known.contains(name) {
+        return Ok(name.into());
+    }
+    let unknown = || invalid(&format!("there is no location {name:?}: add it first"));
+    spelt_like(known, name).cloned().ok_or_else(unknown)
+}
+
+/// The lines of a request, each with its destination.
+fn lines(
+    data: &Data,
+    document: &Document,
+    request: &DocumentRequest,
+    locations: &BTreeSet<String>,
+) -> Result<Vec<DocumentUnits>, Problem> {
+    let all: Vec<&Id> = destinations(document).into_iter().collect();
+    let mut lines = Vec::new();
+    for line in &request.lines {
+        let sku = data.sku_named(&line.sku);
+        let own: Vec<&Id> = document.lines_of(sku).map(|(at, _)| at).collect();
+        let candidates = if own.is_empty() { all.as_slice() } else { own.as_slice() };
+        let location = match (&line.location, candidates) {
+            (Some(name), _) => location(locations, name)?,
+            (None, []) => data.default_location().into(),
+            (None, [only]) => only.as_str().into(),
+            (None, _) => {
+                return Err(invalid(&format!("{sku:?} needs one of the locations {candidates:?}")));
+            }
+        };
+        lines.push(DocumentUnits { sku: sku.into(), location, units: line.quantity });
+    }
+    Ok(lines)
+}
+
+/// The transfers of an unclassified document. Each line's history is read back until its open units are explained.
+fn departures(
+    data: &Data,
+    history: &History,
+    reference: &str,
+    document: &Document,
+) -> Result<Vec<LineDeparture>, Problem> {
+    let mut found = Vec::new();
+    if !document.is_unclassified {
+        return Ok(found);
+    }
+    for ((sku, location), line) in &document.lines {
+        let (mut open, names) = (data.incoming(sku, location, reference), data.history_names(sku));
+        let mut movements = history.of_names(&names);
+        while open > 0
+            && let Some(next) = movements.next()
+        {
+            let (index, movement, _) =
+                next.map_err(|error| Problem::internal(error.to_string()))?;
+            let destination = movement.to_location.as_ref().unwrap_or(&movement.location);
+            if movement.reference.as_deref().unwrap_or_default() != reference
+                || destination.as_str() != location.as_str()
+            {
+                continue;
+            }
+            // Merges and undos announce units of transfers too, and give a reason.
+            let is_order = movement.kind == MovementKind::Incoming && movement.reason.is_none();
+            let is_transfer = movement.kind == MovementKind::Transfer;
+            open -= if is_order || is_transfer { movement.quantity } else { 0 };
+            if is_transfer && line.departures.iter().all(|known| known.occurrence.index != index) {
+                let departure = Departure {
+                    origin: movement.location.as_str().into(),
+                    units: movement.quantity,
+                    occurrence: movement.occurrence(index),
+                };
+                let (sku, location) = (sku.to_string(), location.to_string());
+                found.push(LineDeparture { sku, location, departure });
+            }
+        }
+    }
+    Ok(found)
+}

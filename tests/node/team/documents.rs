@@ -1,0 +1,69 @@
+//! Promise: purchase orders and transfers are corrected and ended, by the old commands as by the new ones.
+
+use serde_json::json;
+use testkit::{Cluster, Node};
+
+use crate::support::api::{send, upload};
+use crate::support::command::{at, run};
+
+// A corrected transfer would create units, and a late order would hide that its goods run out.
+#[tokio::test(flavor = "multi_thread")]
+async fn documents_are_corrected_and_ended() {
+    let cluster = Cluster::start(1, |_| ()).await;
+    let node = &cluster.nodes[0];
+    upload(node, "/v1/imports/stock", "sku,on_hand\nMUG,100\nCUP,1\n").await;
+    a_transfer_keeps_its_units(node).await;
+    a_late_order_is_closed_short(node).await;
+}
+
+async fn a_transfer_keeps_its_units(node: &Node) {
+    let command = |words| run(&mut at(node, words));
+    command("stock transfer MUG 50 --to north --reference T-1").ends(0, "applied");
+    command("stock document receive t-1 MUG=5").ends(0, "Received transfer T-1");
+    command("stock document receive T-1 MUG=46").ends(1, "in transit");
+    let back = "/v1/imports/receipt?reference=T-1&delivery=back&location=main";
+    upload(node, back, "sku,arrived\nMUG,45\n").await;
+    command("stock incoming --arrived T-1").ends(1, "nothing is on its way");
+    command("stock document create T-2 MUG=9 --from main --location north").ends(0, "Created");
+    command("stock document edit T-2 MUG=4").ends(0, "5 units back at the origin");
+    command("stock document cancel T-2").ends(0, "4 units back at the origin");
+    let stock = node.get("/v1/stock/MUG").await;
+    assert_eq!([&stock["on_hand"], &stock["incoming"]], [100, 0]);
+}
+
+async fn a_late_order_is_closed_short(node: &Node) {
+    let command = |words| run(&mut at(node, words));
+    send(node, "PUT", "/v1/skus/CUP", &json!({ "low_at": 10 })).await;
+    command("stock document create PO-1 CUP=48 MUG=1 --due 2020-01-31").ends(0, "49 units");
+    command("stock document list --overdue").ends(0, "PO-1");
+    let need = &node.get("/v1/reorder").await["items"][0];
+    assert_eq!([&need["overdue"], &need["to_order"]], [48, 10]);
+    let note = "/v1/imports/receipt?reference=NOTE-7&dry_run=true";
+    assert_eq!(upload(node, note, "sku,arrived\nCUP,40\n").await["expected_by"], json!(["PO-1"]));
+
+    for (words, reason) in [
+        ("stock document create po-1 CUP=1", "exists already"),
+        ("stock document edit PO-1 JUG=1", "no such SKU"),
+        ("stock document edit PO-1 CUP=1 CUP=2", "twice"),
+        ("stock document edit PO-1 CUP=1 --location mars", "no location"),
+        ("stock document close PO-2", "no order or transfer"),
+    ] {
+        command(words).ends(1, reason);
+    }
+    command("stock document receive PO-1 CUP=40 MUG=2").ends(0, "than was expected");
+    let close = json!({ "reference": "PO-1", "action": "close" });
+    let path = "/v1/documents/actions";
+    let (one, other) = tokio::join!(node.post(path, &close), node.post(path, &close));
+    assert_eq!([one.status.min(other.status), one.status.max(other.status)], [200, 422]);
+    let first = node.get("/v1/documents/lines?reference=PO-1&limit=1").await;
+    let cups = &first["items"][0];
+    assert_eq!([&cups["ordered"], &cups["arrived"], &cups["open"]], [48, 40, 0]);
+    let next =
+        format!("/v1/documents/lines?reference=PO-1&cursor={}", first["next"].as_str().unwrap());
+    assert_eq!(node.get(&next).await["items"][0]["sku"], "MUG");
+    let all = node.list("/v1/documents", 1).await;
+    let statuses: Vec<_> = all.iter().filter_map(|document| document["status"].as_str()).collect();
+    assert_eq!(statuses, ["closed", "cancelled", "completed"]);
+    command("change undo last --yes").ends(0, "");
+    assert_eq!(node.get("/v1/stock/CUP").await["incoming"], 8);
+}
