@@ -1,4 +1,4 @@
-//! The people who sign in, their roles, invitations and sessions. The state holds only hashes of secrets.
+//! The people who sign in, their roles, invitations and sessions. Each secret is hashed or encrypted.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use types::text::composed;
 
+use crate::channel::connections::Sealed;
 use crate::limits::{PEOPLE_MAX, PERSON_INVITATION_MS, PERSON_SESSION_MS, PERSON_SESSIONS_MAX};
 use crate::{Key, Millis};
 
@@ -50,6 +51,28 @@ pub struct Person {
     sessions: Vec<Ticket>,
     /// When they last signed in.
     pub signed_in: Option<Millis>,
+    #[serde(with = "formats::since_5")]
+    pub second_factor: Option<SecondFactor>,
+}
+
+/// A person's authenticator app (TOTP) and recovery codes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SecondFactor {
+    /// The secret that the app shares.
+    pub secret: Sealed,
+    /// The time step of the last accepted code. Only later codes are accepted.
+    pub used_step: u64,
+    /// The hashes of the unused recovery codes.
+    pub recovery_codes: Vec<Key>,
+}
+
+/// A code that proves a [`SecondFactor`] once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum OneTimeCode {
+    /// The time step of an app's code, which the node has verified.
+    App(u64),
+    /// The hash of a recovery code.
+    Recovery(Key),
 }
 
 /// A random secret that expires.
@@ -77,6 +100,16 @@ pub enum PeopleRequest {
     SignIn(SignIn),
     /// Ends a session.
     SignOut(Key),
+    /// Sets or removes a person's second factor, and ends their other sessions.
+    #[serde(rename = "since 5: SetSecondFactor")]
+    SetSecondFactor {
+        /// The person.
+        name: String,
+        /// The new factor.
+        factor: Option<SecondFactor>,
+        /// The person's session, if the request is their own. It must still be open.
+        session: Option<Key>,
+    },
 }
 
 /// The beginning of a session.
@@ -90,6 +123,9 @@ pub struct SignIn {
     pub new_password: Option<String>,
     /// The new session.
     pub session: Key,
+    /// The code of a person who has a second factor.
+    #[serde(with = "formats::since_5")]
+    pub code: Option<OneTimeCode>,
 }
 
 /// What a person has shown to sign in.
@@ -116,6 +152,9 @@ pub enum PeopleRejection {
     InvitationEnded,
     /// The name or the password is wrong.
     WrongLogin,
+    /// The one-time code is missing, wrong or used.
+    #[serde(rename = "since 5: WrongCode")]
+    WrongCode,
 }
 
 /// A name without the differences that do not count at a sign-in.
@@ -127,6 +166,20 @@ pub fn login(name: &str) -> String {
 impl Ticket {
     fn admits(&self, hash: &Key, now: Millis) -> bool {
         self.hash == *hash && now < self.ends
+    }
+}
+
+impl SecondFactor {
+    /// Uses up a code. A refusal changes nothing.
+    pub fn spend(&mut self, code: OneTimeCode) -> Result<(), PeopleRejection> {
+        match code {
+            OneTimeCode::App(step) if step > self.used_step => self.used_step = step,
+            OneTimeCode::Recovery(hash) if self.recovery_codes.contains(&hash) => {
+                self.recovery_codes.retain(|unused| *unused != hash);
+            }
+            _ => return Err(PeopleRejection::WrongCode),
+        }
+        Ok(())
     }
 }
 
@@ -206,6 +259,15 @@ impl People {
                 self.check_other_owner(&name)?;
                 Arc::make_mut(&mut self.by_login).remove(&login(&name));
             }
+            PeopleRequest::SetSecondFactor { name, factor, session } => {
+                let person = self.named_mut(&name)?;
+                let is_own = |ticket: &Ticket| Some(ticket.hash) == session;
+                if session.is_some() && !person.sessions.iter().any(is_own) {
+                    return Err(PeopleRejection::WrongLogin);
+                }
+                person.sessions.retain(is_own);
+                person.second_factor = factor;
+            }
             PeopleRequest::SignIn(sign_in) => self.sign_in(now, sign_in)?,
             PeopleRequest::SignOut(hash) => {
                 self.all_mut()
@@ -248,6 +310,7 @@ impl People {
             invited_by: None,
             sessions: Vec::new(),
             signed_in: None,
+            second_factor: None,
         };
         Arc::make_mut(&mut self.by_login).insert(login(name), person);
         Ok(())
@@ -260,12 +323,15 @@ impl People {
     }
 
     fn sign_in(&mut self, now: Millis, sign_in: SignIn) -> Result<(), PeopleRejection> {
-        let SignIn { name, proof, new_password, session } = sign_in;
+        let SignIn { name, proof, new_password, session, code } = sign_in;
         self.check(&name, &proof, now)?;
         if self.named(&name).is_none() {
             self.add(&name, PersonRole::Owner)?;
         }
         let person = self.named_mut(&name)?;
+        if let Some(factor) = &mut person.second_factor {
+            factor.spend(code.ok_or(PeopleRejection::WrongCode)?)?;
+        }
         if new_password.is_some() {
             (person.password, person.invitation, person.sessions) =
                 (new_password, None, Vec::new());

@@ -61,6 +61,10 @@ fn setting_context(name: &str) -> Vec<u8> {
     format!("setting {name}").into()
 }
 
+fn totp_context(person: &str) -> Vec<u8> {
+    format!("totp {person}").into()
+}
+
 fn sealing_key(member: &ClusterMember) -> Option<u64> {
     member.read_state(|state| state.data().trust.sealing_key)
 }
@@ -79,7 +83,10 @@ pub fn all_sealed(data: &Data) -> impl Iterator<Item = (Vec<u8>, &Sealed)> {
         FeedSource::Upload(_) | FeedSource::Url(_) => None,
     });
     let stored = data.settings.iter().map(|(name, values)| (setting_context(name), values));
-    settings.chain(tokens).chain(urls).chain(stored)
+    let factors = data.people.all().filter_map(|person| {
+        Some((totp_context(&person.name), &person.second_factor.as_ref()?.secret))
+    });
+    settings.chain(tokens).chain(urls).chain(stored).chain(factors)
 }
 
 impl Vault {
@@ -170,6 +177,18 @@ impl Vault {
         };
         let all = self.member.read_state(|state| state.data().settings.clone());
         all.into_iter().map(|(name, sealed)| (name.clone(), open(&name, sealed))).collect()
+    }
+
+    /// Seals the secret of a person's authenticator app; `None` without a key.
+    #[must_use]
+    pub fn seal_totp(&self, person: &str, secret: &str) -> Option<Sealed> {
+        self.keys.seal(sealing_key(&self.member), &totp_context(person), secret.into())
+    }
+
+    /// The secret of a person's authenticator app; `None` if this node lacks the key.
+    #[must_use]
+    pub fn open_totp(&self, person: &str, sealed: &Sealed) -> Option<String> {
+        String::from_utf8(self.keys.unseal(&totp_context(person), sealed)?).ok()
     }
 
     /// Seals the URL of a feed; `None` without a key.

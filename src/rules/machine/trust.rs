@@ -23,10 +23,12 @@ impl Data {
         let sealed =
             all.by_channel.values_mut().map(|connection| &mut connection.settings.credentials);
         let drafts = all.drafts.values_mut().map(|draft| &mut draft.settings.credentials);
+        let factors = self.people.all_mut().filter_map(|person| person.second_factor.as_mut());
         let mut slots = sealed
             .chain(drafts)
             .chain(all.tokens.values_mut())
             .chain(self.settings.values_mut())
+            .chain(factors.map(|factor| &mut factor.secret))
             .chain(self.changes.sealed_urls_mut());
         if let Some(slot) = slots.find(|slot| *slot == old) {
             *slot = new;

@@ -14,7 +14,8 @@ use crate::limits::STORED_SETTINGS_MAX;
 use crate::machine::{Engine, Work};
 
 pub use stored::people::{
-    People, PeopleRejection, PeopleRequest, Person, PersonRole, Proof, SignIn, Ticket, login,
+    OneTimeCode, People, PeopleRejection, PeopleRequest, Person, PersonRole, Proof, SecondFactor,
+    SignIn, Ticket, login,
 };
 
 impl Engine {

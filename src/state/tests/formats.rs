@@ -65,6 +65,8 @@ fn later_variants_are_marked() {
     check::<state::command::reply::StoredContent>(4);
     check::<state::stock::reservation::ReservationStatus>(4);
     check::<state::notices::attention::NodeErrorSubject>(6);
+    check::<state::people::PeopleRequest>(7);
+    check::<state::people::PeopleRejection>(6);
     check::<state::audit::Defect>(11);
     check::<state::audit::FindingSubject>(7);
     check::<state::audit::AuditEvent>(5);
