@@ -13,7 +13,7 @@
 //! | `attention` | everything that waits for a person, and when to send a notification |
 //! | `audits` | checks of the channels and of the ledger |
 //! | `queue` | topics, messages, dead letters and schedules |
-//! | `people` | people, their invitations, passwords and sessions |
+//! | `people` | people, their invitations, passwords, second factors and sessions |
 //! | `settings` | mail, chats, backups, endpoints and tokens that the cluster keeps |
 //! | `cluster` | members, backups, probes and metrics |
 //! | `openapi` | the `OpenAPI` document, its examples, and the reference page |
@@ -152,13 +152,21 @@ pub struct Turns {
     founding: Arc<Mutex<()>>,
     /// Passwords that are tried.
     passwords: Arc<people::passwords::Passwords>,
+    /// Recent attempts to sign in.
+    sign_ins: Arc<people::throttle::Throttle>,
 }
 
 impl Default for Turns {
     fn default() -> Self {
         let [state_reads, imports] =
             [STATE_READS_MAX, IMPORTS_MAX].map(|max| Arc::new(Semaphore::new(max)));
-        Self { state_reads, imports, founding: Arc::default(), passwords: Arc::default() }
+        Self {
+            state_reads,
+            imports,
+            founding: Arc::default(),
+            passwords: Arc::default(),
+            sign_ins: Arc::default(),
+        }
     }
 }
 
@@ -313,6 +321,7 @@ impl Api {
     }
 
     async fn handle(self, mut request: Request<ClientBody>) -> Result<Response, Infallible> {
+        http::access::identify_client(&self.admin, &mut request);
         let Some(work) = queue::workers::WorkRequest::admit(&self.admin, &mut request) else {
             return TowerToHyperService::new(self.router).call(request).await;
         };

@@ -40,6 +40,12 @@ enum UserCommand {
         /// The user's name.
         name: String,
     },
+    /// Turns off two-step sign-in for a user who has lost their phone, and signs them out everywhere.
+    #[command(after_help = "Example:\n  stockraft user reset-totp NAME")]
+    ResetTotp {
+        /// The user's name.
+        name: String,
+    },
     /// Removes a user, and signs them out everywhere.
     #[command(after_help = "Example:\n  stockraft user remove NAME")]
     Remove {
@@ -75,6 +81,7 @@ pub(super) async fn run(UserArgs { command, target }: UserArgs) -> Result<(), Co
         UserCommand::Set(NameAndRole { name, role }) => {
             Some(calls::put_user(&name, &UserEdit { role }))
         }
+        UserCommand::ResetTotp { name } => Some(calls::reset_totp(&name)),
         UserCommand::Remove { name } => Some(calls::remove_user(&name)),
     };
     if let Some(call) = change {
@@ -86,7 +93,7 @@ pub(super) async fn run(UserArgs { command, target }: UserArgs) -> Result<(), Co
 }
 
 fn rows(users: &[UserDetails]) -> Rows {
-    table!(users, [role, signed_in_at, invited_until, name])
+    table!(users, [role, signed_in_at, invited_until, has_totp, name])
 }
 
 async fn invite(target: &NodeAddress, call: ApiCall<UserInvitation>) -> Result<(), CommandError> {

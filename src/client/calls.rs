@@ -56,6 +56,7 @@ use model::rotation::{RotationRequest, RotationStatus};
 use model::settings::{EndpointTest, SavedSetting, SettingDetails, SettingEdit};
 use model::stock::{Locations, PreorderQueue, Shortfall, StockDays, StockDetails};
 use model::stocktakes::{NewCounts, NewStocktake, SavedCounts, StocktakeDetails, StocktakeSummary};
+use model::totp::{RecoveryCodes, TotpActivation, TotpRemoval, TotpSetup, TotpStatus};
 
 /// One row of the table, for its comparison with the `OpenAPI` document.
 #[derive(Debug)]
@@ -278,11 +279,16 @@ operations! {
     // People
     DELETE "/v1/session" sign_out() => Confirmation;
     POST "/v1/session" sign_in() body: &SessionRequest => NewSession;
+    GET "/v1/session/totp" get_totp() => TotpStatus;
+    POST "/v1/session/totp/disable" disable_totp() body: &TotpRemoval => Confirmation;
+    POST "/v1/session/totp/enable" enable_totp() body: &TotpActivation => RecoveryCodes;
+    POST "/v1/session/totp/prepare" prepare_totp() => TotpSetup;
     GET "/v1/users" list_users() => ListPage<UserDetails>;
     POST "/v1/users" invite_user() body: &NewUser => UserInvitation;
     DELETE "/v1/users/{name}" remove_user(name: &str) => Confirmation;
     PUT "/v1/users/{name}" put_user(name: &str) body: &UserEdit => Confirmation;
     POST "/v1/users/{name}/invitation" reset_user(name: &str) => UserInvitation;
+    DELETE "/v1/users/{name}/totp" reset_totp(name: &str) => Confirmation;
 
     // Queue
     GET "/v1/topics" list_topics() => ListPage<TopicDetails>;

@@ -5,6 +5,7 @@
 //! | --- | --- |
 //! | `policies`, `queue`, `backup`, `notify` | allocation policies; topics, routes and endpoints; scheduled backups; mail and chat |
 //! | `stored` | mail, chats, backups and tokens that the cluster keeps |
+//! | `proxies` | reverse proxies, and the client behind them |
 //! | `cron` | schedules |
 //! | `log`, `console` | what a node logs; the console |
 //! | `tls`, `invitation` | certificates of the listeners, and the trust of outgoing calls; the token of a new node |
@@ -24,6 +25,7 @@ mod invitation;
 mod log;
 mod notify;
 mod policies;
+mod proxies;
 mod queue;
 mod size;
 pub mod stored;
@@ -51,6 +53,7 @@ pub use log::{LogConfig, LogFormat};
 pub use notify::{ChatConfig, ChatKind, MailConfig, MailSecurity, NotifyConfig};
 pub use policies::PolicyConfig;
 pub use policies::{Fraction, PreordersConfig, in_percent};
+pub use proxies::TrustedProxies;
 pub use queue::{Builtin, EndpointConfig, QueueConfig, Route, TopicConfig};
 pub use size::ByteSize;
 pub use tls::{AcmeConfig, ListenerTlsConfig, OutgoingConfig, PeerTlsConfig};
@@ -230,6 +233,8 @@ pub struct Listen {
     pub public_urls: Option<Vec<String>>,
     /// True if `public` serves the console too.
     pub public_console: bool,
+    /// The reverse proxies in front of the console and the API.
+    pub trusted_proxies: TrustedProxies,
 }
 
 impl Default for Listen {
@@ -243,6 +248,7 @@ impl Default for Listen {
             admin_advertised: None,
             public_urls: None,
             public_console: false,
+            trusted_proxies: TrustedProxies::default(),
         }
     }
 }

@@ -34,6 +34,7 @@ struct SignIn {
     password: Option<String>,
     invitation: Option<String>,
     new_password: Option<String>,
+    code: Option<String>,
     zone: Option<String>,
     /// The minutes by which the browser's clock is ahead of UTC.
     offset: i16,
@@ -77,7 +78,7 @@ pub(crate) async fn sign_in(
     body: Body,
 ) -> Result<Response, Rejection> {
     let form = access::read(body, SIGN_IN_BYTES_MAX).await?;
-    let SignIn { token, name, password, invitation, new_password, zone, offset } =
+    let SignIn { token, name, password, invitation, new_password, code, zone, offset } =
         serde_urlencoded::from_bytes(&form).map_err(|_| Rejection::new("Fill in the form."))?;
     // This machine may lack the zone, or all zones.
     let zone = zone.filter(|zone| jiff::tz::TimeZone::get(zone).is_ok());
@@ -92,9 +93,15 @@ pub(crate) async fn sign_in(
         tracing::info!(token = identity.name, "a session of the console began");
         set_cookie(parts, &token_cookie(console), &value, SESSION_MS)
     } else {
-        let request = SessionRequest { name, password, invitation, new_password };
+        let request = SessionRequest { name, password, invitation, new_password, code };
         let call = calls::sign_in(&request);
-        let NewSession { token, .. } = ApiAccess::new(console, parts, "").fetch(call, None).await?;
+        let session = ApiAccess::new(console, parts, "").fetch(call, None).await;
+        let NewSession { token, .. } = match session {
+            Err(rejection) if rejection.needs_code => {
+                return Ok(([("console-needs-code", "1")], rejection.message()).into_response());
+            }
+            other => other?,
+        };
         console.sessions.end(cookie(parts, &token_cookie(console)));
         set_cookie(parts, PERSON_COOKIE, &format!("{token}~{zone}"), PERSON_SESSION_MS)
     };

@@ -116,6 +116,8 @@ pub(crate) struct Rejection {
     pub(crate) text: String,
     /// The options of the request that may fix it.
     pub(crate) options: Vec<RequestOption>,
+    /// True if a sign-in lacks a valid one-time code.
+    pub(crate) needs_code: bool,
     offer: Option<Offer>,
 }
 
@@ -126,7 +128,7 @@ impl Rejection {
     }
 
     pub(crate) fn with(status: StatusCode, text: impl Into<String>) -> Self {
-        Self { status, text: text.into(), options: Vec::new(), offer: None }
+        Self { status, text: text.into(), options: Vec::new(), needs_code: false, offer: None }
     }
 
     /// Offers an action as the cure.

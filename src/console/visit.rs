@@ -55,6 +55,8 @@ pub(crate) struct ApiAccess {
 /// The parts of a problem document that a person reads.
 #[derive(Default, Deserialize)]
 struct Problem {
+    #[serde(default, rename = "type")]
+    kind: String,
     detail: String,
     #[serde(default)]
     detail_codes: Vec<CodedError>,
@@ -128,9 +130,12 @@ impl ApiAccess {
 async fn rejection(response: Response) -> Rejection {
     let status = response.status();
     let problem = serde_json::from_slice::<Problem>(&bytes(response).await.unwrap_or_default());
-    let Problem { detail, detail_codes, parameters } =
+    let Problem { kind, detail, detail_codes, parameters } =
         problem.unwrap_or_else(|_| Problem { detail: status.to_string(), ..Problem::default() });
-    Rejection::of_api(status, &worded(&detail, &detail_codes), &parameters.unwrap_or_default())
+    let mut rejection =
+        Rejection::of_api(status, &worded(&detail, &detail_codes), &parameters.unwrap_or_default());
+    rejection.needs_code = kind == "code_required";
+    rejection
 }
 
 async fn bytes(response: Response) -> Result<Bytes, Rejection> {

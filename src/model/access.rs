@@ -55,6 +55,9 @@ pub struct UserDetails {
     pub signed_in_at: Option<String>,
     /// When their invitation expires, if one is open.
     pub invited_until: Option<String>,
+    /// True if they use two-step sign-in.
+    #[serde(default)]
+    pub has_totp: bool,
 }
 
 /// A person to invite.
@@ -99,6 +102,9 @@ pub struct SessionRequest {
     pub invitation: Option<String>,
     /// Replaces the password, and revokes the person's other sessions.
     pub new_password: Option<String>,
+    /// With two-step sign-in, the code of the authenticator app or a recovery code.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub code: Option<String>,
 }
 
 /// A session.

@@ -13,6 +13,7 @@
 //! | `audits` | checks of the channels against the ledger |
 //! | `queue` | topics, messages and dead letters |
 //! | `cluster`, `joining`, `rotation`, `access` | members, their health and their check; invitations; new keys; tokens and people |
+//! | `totp` | two-step sign-in |
 //! | `settings` | mail, chats, backups and tokens that the cluster keeps |
 //! | `page`, `problem`, `open_enum` | shared: lists; errors; kinds and statuses |
 //!
@@ -65,6 +66,7 @@ pub mod rotation;
 pub mod settings;
 pub mod stock;
 pub mod stocktakes;
+pub mod totp;
 
 use open_enum::named_enum;
 pub use open_enum::{Named, OpenEnum};

@@ -250,7 +250,7 @@ pub(crate) async fn join(
     if invitation.ends < now_ms() {
         return Err(Problem::forbidden(format!("the token has ended; {ANOTHER}")));
     } else if let Err(rejection) = admin.check_invitation(&invitation) {
-        access::failed_login(caller.map(|caller| caller.address), "/cluster/join").await;
+        access::failed_login(caller.map(|caller| caller.address), "/cluster/join", None).await;
         return Err(rejection);
     }
     // All that can fail is tried before the token is used up.

@@ -39,8 +39,17 @@ struct FailedLogins {
     total: u64,
 }
 
-/// Logs a wrong token or invitation, never with its text, and delays the response.
-pub(crate) async fn failed_login(from: Option<SocketAddr>, path: &str) {
+/// Replaces the address of a trusted proxy with that of its client, for this request.
+pub(crate) fn identify_client<B>(admin: &AdminApi, request: &mut Request<B>) {
+    let Some(peer) = request.extensions().get::<Caller>() else { return };
+    let client = admin.config.listen.trusted_proxies.client(peer.address, request.headers());
+    if let Some(caller) = request.extensions_mut().get_mut::<Caller>() {
+        caller.address = client;
+    }
+}
+
+/// Logs a wrong credential, never with its text, and delays the response.
+pub(crate) async fn failed_login(from: Option<SocketAddr>, path: &str, person: Option<&str>) {
     static FAILED: Mutex<FailedLogins> =
         Mutex::new(FailedLogins { window_began: None, in_window: 0, total: 0 });
     {
@@ -52,7 +61,7 @@ pub(crate) async fn failed_login(from: Option<SocketAddr>, path: &str) {
         failed.total += 1;
         if failed.in_window <= FAILURES_LOGGED_MAX {
             let (from, path) = (from.map(tracing::field::display), channels::json::shortened(path));
-            tracing::warn!(from, path, total = failed.total, "a login failed");
+            tracing::warn!(from, path, person, total = failed.total, "a login failed");
         }
     }
     tokio::time::sleep(WRONG).await;
@@ -147,7 +156,7 @@ pub(crate) async fn check(
         if guesses {
             let from = request.extensions().get::<Caller>().map(|caller| caller.address);
             let target = request.uri().clone();
-            failed_login(from, target.path()).await;
+            failed_login(from, target.path(), None).await;
         }
         refused.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         return refused;

@@ -188,6 +188,10 @@ impl Problem {
         Self::new(StatusCode::UNAUTHORIZED, "wrong_login", "No valid login", detail)
     }
 
+    pub(crate) fn code_required(detail: &str) -> Self {
+        Self::new(StatusCode::UNAUTHORIZED, "code_required", "No valid code", detail.into())
+    }
+
     pub(crate) fn throttled(detail: String) -> Self {
         Self::new(StatusCode::TOO_MANY_REQUESTS, "throttled", "Too many attempts", detail)
     }

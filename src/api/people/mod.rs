@@ -1,7 +1,10 @@
-//! `/v1/users`: the people who sign in, and their invitations. `sessions` signs them in, with `passwords`.
+//! `/v1/users`: the people who sign in, and their invitations. `sessions` signs them in, with `passwords` and `totp`.
+//! `throttle` limits guesses.
 
 pub(crate) mod passwords;
 pub(crate) mod sessions;
+pub(crate) mod throttle;
+mod totp;
 
 use axum::Extension;
 use axum::extract::State;
@@ -26,8 +29,8 @@ use node::escrow::Requester;
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Open: sessions::begin;
-    Read: sessions::end;
-    Admin: list, invite, invite_again, put, remove;
+    Read: sessions::end, totp::status, totp::prepare, totp::enable, totp::disable;
+    Admin: list, invite, invite_again, put, remove, totp::reset;
 };
 
 /// Most characters of a name.
@@ -38,6 +41,9 @@ impl From<PeopleRejection> for Problem {
         let (code, detail) = match reason {
             PeopleRejection::Unknown => return Self::missing("nobody has that name".into()),
             PeopleRejection::WrongLogin => return Self::wrong_login(),
+            PeopleRejection::WrongCode => {
+                return Self::code_required("this code is wrong, or was already used");
+            }
             PeopleRejection::NameTaken => {
                 ("name_taken", "a person or a token has that name already".into())
             }
@@ -129,6 +135,7 @@ async fn list(State(admin): State<AdminApi>) -> Json<ListPage<UserDetails>> {
     let details = |person: &Person| UserDetails {
         name: person.name.clone(),
         role: role_of(person).into(),
+        has_totp: person.second_factor.is_some(),
         signed_in_at: person.signed_in.map(rfc3339),
         invited_until: person
             .invitation

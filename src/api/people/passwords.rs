@@ -1,68 +1,58 @@
-//! Hashes of passwords by Argon2id, and the limit on guesses.
+//! Hashes of passwords by Argon2id, and the rules for new ones.
 
-use std::collections::HashMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use argon2::Argon2;
 use argon2::password_hash::phc::PasswordHash;
 use argon2::password_hash::{PasswordHasher as _, PasswordVerifier as _};
-use parking_lot::Mutex;
+use passwords::analyzer::is_common_password;
 use state::links::names::composed;
 use state::people::login;
-use state::{Key, Millis};
 
 use crate::Problem;
-use connectors::key;
 use model::access::PASSWORD_LEN_MIN;
 
 const PASSWORD_LEN_MAX: usize = 256;
-/// Attempts for one name in one window.
-const ATTEMPTS_MAX: u32 = 5;
-const WINDOW_MS: Millis = 60_000;
-/// Unknown names that are counted. They are throttled too, so that no response tells which names exist.
-const NAMES_MAX: usize = 10_000;
+/// Fewest different characters of a password.
+const DISTINCT_CHARS_MIN: usize = 4;
+/// Fewest characters of a password besides the names of the person and the product.
+const UNRELATED_CHARS_MIN: usize = 8;
+/// A shorter name occurs in passwords by chance.
+const NAME_CHARS_MIN: usize = 3;
 
 /// The password checks of a node.
 #[derive(Default)]
 pub(crate) struct Passwords {
     /// One hash at a time: each takes 19 MiB, and a processor that webhooks need.
     turn: Arc<tokio::sync::Mutex<()>>,
-    attempts: Mutex<HashMap<Key, Attempts>>,
 }
 
-struct Attempts {
-    count: u32,
-    window_ends: Millis,
+/// Returns true if a password would be among the first guesses for this person.
+fn is_guessable(name: &str, password: &str) -> bool {
+    let (name, lowercase) = (login(name), login(password));
+    let mut unrelated = lowercase.replace("stockraft", "");
+    for word in name.split(|letter: char| !letter.is_alphanumeric()) {
+        if word.chars().count() >= NAME_CHARS_MIN {
+            unrelated = unrelated.replace(word, "");
+        }
+    }
+    let spellings = BTreeSet::from([password, lowercase.as_str(), unrelated.as_str()]);
+    lowercase == name
+        || lowercase.chars().collect::<BTreeSet<_>>().len() < DISTINCT_CHARS_MIN
+        || unrelated.chars().count() < UNRELATED_CHARS_MIN
+        || spellings.into_iter().any(is_common_password)
 }
 
 impl Passwords {
-    /// Counts an attempt before its check, so that concurrent guesses count too.
-    pub(super) fn attempt(&self, name: &str, is_known: bool, now: Millis) -> Result<(), Problem> {
-        let mut all = self.attempts.lock();
-        all.retain(|_, attempts| (now + 1..=now + 2 * WINDOW_MS).contains(&attempts.window_ends));
-        if !is_known && all.len() >= NAMES_MAX {
-            return Ok(());
-        }
-        let first = Attempts { count: 0, window_ends: now + WINDOW_MS };
-        let attempts = all.entry(key(login(name).as_bytes())).or_insert(first);
-        if attempts.count >= ATTEMPTS_MAX {
-            return Err(Problem::throttled(
-                "too many wrong passwords: try again in a minute".into(),
-            ));
-        }
-        attempts.count += 1;
-        Ok(())
-    }
-
-    pub(super) fn forget_attempts(&self, name: &str) {
-        self.attempts.lock().remove(&key(login(name).as_bytes()));
-    }
-
-    /// Hashes a new password.
-    pub(super) async fn hash(&self, password: &str) -> Result<String, Problem> {
+    /// Checks and hashes the new password of a person.
+    pub(super) async fn hash(&self, name: &str, password: &str) -> Result<String, Problem> {
         if !(PASSWORD_LEN_MIN..=PASSWORD_LEN_MAX).contains(&password.chars().count()) {
             let reason =
                 format!("a password has {PASSWORD_LEN_MIN} to {PASSWORD_LEN_MAX} characters");
+            return Err(Problem::unprocessable("invalid", reason));
+        } else if is_guessable(name, password) {
+            let reason = "this password is too easy to guess: use several unrelated words";
             return Err(Problem::unprocessable("invalid", reason));
         }
         let hash = self.in_turn(password, |bytes| Argon2::default().hash_password(bytes)).await?;
@@ -106,13 +96,20 @@ impl Passwords {
 mod tests {
     use super::*;
 
-    // Another spelling would give further guesses, or a stranger's guesses would lock a person out for good.
+    // No limit on guesses protects these.
     #[test]
-    fn a_name_has_five_attempts_a_minute() {
-        let passwords = Passwords::default();
-        let allows = |name, now| passwords.attempt(name, true, now).is_ok();
-        assert!((0..5).all(|now| allows("Ann", now)));
-        let later = [allows(" ANN", 59_999), allows("Bob", 59_999), allows("Ann", 60_000)];
-        assert_eq!(later, [false, true, true]);
+    fn common_and_personal_passwords_are_guessable() {
+        for weak in [
+            "1234567890",
+            "PassWord123",
+            "          ",
+            "xyxyxyxyxy",
+            "Ann Miller1",
+            "Stockraft2027",
+        ] {
+            assert!(is_guessable("Ann Miller", weak), "{weak}");
+        }
+        assert!(!is_guessable("Ann", "canned planning"));
+        assert!(!is_guessable("a", "a banana at a bar"));
     }
 }

@@ -1,12 +1,14 @@
 //! `/v1/session`: signing in and out. The cluster keeps the sessions, so they work on each node and outlast a restart.
 
+use std::net::SocketAddr;
+
 use axum::Extension;
 use axum::extract::{DefaultBodyLimit, FromRequest as _, Request, State};
 use axum::http::HeaderMap;
 use state::limits::PERSON_SESSION_MS;
-use state::people::{PeopleRequest, PersonRole, Proof, SignIn};
+use state::people::{OneTimeCode, PeopleRequest, Person, PersonRole, Proof, SignIn};
 
-use super::{check_name, commit, role_of};
+use super::{check_name, commit, role_of, totp};
 use crate::http::extract::Json;
 use crate::http::{access, view};
 use crate::{AdminApi, Problem, random_id};
@@ -57,26 +59,39 @@ pub(crate) async fn person(
 #[utoipa::path(post, path = "/v1/session", operation_id = "sign_in", tag = "people", security(()),
     request_body = SessionRequest,
     responses((status = 200, body = NewSession), (status = 400, body = Problem),
-        (status = 401, description = "The name or the password is wrong", body = Problem), (status = 408, body = Problem),
+        (status = 401, description = "The name or the password is wrong, or a valid code is required", body = Problem), (status = 408, body = Problem),
         (status = 409, description = "The invitation was used or has expired", body = Problem),
         (status = 413, body = Problem), (status = 422, body = Problem),
-        (status = 429, description = "Five wrong passwords within a minute", body = Problem), (status = 503, body = Problem)))]
+        (status = 429, description = "Too many wrong passwords or codes", body = Problem), (status = 503, body = Problem)))]
 pub(super) async fn begin(
     State(admin): State<AdminApi>,
+    Extension(Caller { address: from, .. }): Extension<Caller>,
     mut request: Request,
 ) -> Result<Json<NewSession>, Problem> {
-    let from = request.extensions().get::<Caller>().map(|caller| caller.address);
     DefaultBodyLimit::max(SIGN_IN_BYTES_MAX).apply(&mut request);
     let Json(requested) = Json::<SessionRequest>::from_request(request, &()).await?;
     admin.barrier().await?;
-    let proof = prove(&admin, &requested).await;
-    if proof.is_err() {
-        access::failed_login(from, "/v1/session").await;
+    let person = admin.read().state().data().people.named(&requested.name).cloned();
+    let sent = requested.code.as_deref().unwrap_or_default();
+    let proven = match (prove(&admin, &requested, from).await, &person) {
+        (Ok(proof), Some(Person { name, second_factor: Some(factor), .. })) => {
+            if sent.is_empty() {
+                return Err(Problem::code_required(
+                    "enter the code from your authenticator app, or a recovery code",
+                ));
+            }
+            totp::verify(&admin, name, factor, sent).map(|code| (proof, Some(code)))
+        }
+        (proof, _) => proof.map(|proof| (proof, None)),
+    };
+    if proven.is_err() {
+        // An unknown name is not logged: it may be a password in the wrong field.
+        let name = person.as_ref().map(|person| person.name.as_str());
+        access::failed_login(Some(from), "/v1/session", name).await;
     }
-    let (proof, passwords) = (proof?, &admin.turns.passwords);
-    passwords.forget_attempts(&requested.name);
+    let (proof, code) = proven?;
     let new_password = match &requested.new_password {
-        Some(password) => Some(passwords.hash(password).await?),
+        Some(password) => Some(admin.turns.passwords.hash(&requested.name, password).await?),
         None => None,
     };
     let token = format!("{PREFIX}{}", random_id()?);
@@ -85,34 +100,46 @@ pub(super) async fn begin(
         proof,
         new_password,
         session: key(token.as_bytes()),
+        code,
     };
     commit(&admin, None, PeopleRequest::SignIn(sign_in)).await?;
-    tracing::info!(
-        person = requested.name,
-        from = from.map(tracing::field::display),
-        "a person signed in"
-    );
+    let by_recovery_code = matches!(code, Some(OneTimeCode::Recovery(_)));
+    tracing::info!(person = requested.name, %from, by_recovery_code, "a person signed in");
     Ok(Json(NewSession { token, expires_at: rfc3339(now_ms() + PERSON_SESSION_MS) }))
 }
 
+/// Checks a password within the limits on guesses. Returns `None` if it is wrong.
+pub(super) async fn check_password(
+    admin: &AdminApi,
+    name: &str,
+    password: &str,
+    from: SocketAddr,
+) -> Result<Option<Proof>, Problem> {
+    let attempt = admin.turns.sign_ins.password(name, from.ip(), now_ms())?;
+    let hash =
+        admin.read().state().data().people.named(name).and_then(|person| person.password.clone());
+    if !admin.turns.passwords.matches(password, hash.as_deref()).await? {
+        return Ok(None);
+    }
+    admin.turns.sign_ins.forgive(attempt);
+    Ok(hash.map(Proof::Password))
+}
+
 /// Checks a password or an invitation on this node, so that a guess adds nothing to the log.
-async fn prove(admin: &AdminApi, request: &SessionRequest) -> Result<Proof, Problem> {
-    let (people, passwords) = (admin.read().state().data().people.clone(), &admin.turns.passwords);
-    let person = people.named(&request.name);
+async fn prove(
+    admin: &AdminApi,
+    request: &SessionRequest,
+    from: SocketAddr,
+) -> Result<Proof, Problem> {
     match (&request.password, &request.invitation, &request.new_password) {
-        (Some(password), None, _) => {
-            passwords.attempt(&request.name, person.is_some(), now_ms())?;
-            let hash = person.and_then(|person| person.password.clone());
-            let is_right = passwords.matches(password, hash.as_deref()).await?;
-            match hash {
-                Some(hash) if is_right => Ok(Proof::Password(hash)),
-                _ => Err(Problem::wrong_login()),
-            }
-        }
+        (Some(password), None, _) => check_password(admin, &request.name, password, from)
+            .await?
+            .ok_or_else(Problem::wrong_login),
         (None, Some(invitation), Some(_)) => {
             let proof = Proof::Invitation(key(invitation.as_bytes()));
+            let people = admin.read().state().data().people.clone();
             people.check(&request.name, &proof, now_ms())?;
-            if person.is_none() {
+            if people.named(&request.name).is_none() {
                 check_name(admin, &request.name)?;
             }
             Ok(proof)

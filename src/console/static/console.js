@@ -145,13 +145,21 @@ function askToSignIn() {
   if (!byId("sign-in").open) byId("sign-in").showModal();
 }
 
+function askForCode(form) {
+  if (!form.elements.code) form.querySelector(".refused").before(byId("code-field").content.cloneNode(true));
+  form.elements.code.value = "";
+  form.elements.code.focus();
+}
+
 async function signIn(form) {
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   const body = new URLSearchParams({ ...Object.fromEntries(new FormData(form)), zone, offset: -new Date().getTimezoneOffset() });
   const answer = await fetch(form.action, { method: "POST", body }).catch(() => null);
   const refusal = answer ? parse(await answer.text()).querySelector("p")?.textContent : "The server does not respond.";
   form.querySelector(".refused").textContent = refusal ?? "";
+  if (answer?.headers.has("Console-Needs-Code")) askForCode(form);
   if (!answer?.ok) return;
+  form.elements.code?.closest("label").remove();
   if (form.id === "join") return location.replace("/console/stock");
   if (form.id === "new-password") say("Your password is changed, and your other sessions have ended.");
   if (!byId("sign-in")) return location.reload();

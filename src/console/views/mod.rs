@@ -33,6 +33,7 @@ mod settings;
 mod stock;
 mod stocktake;
 mod system;
+mod totp;
 
 use futures::future::BoxFuture;
 

@@ -3,12 +3,13 @@
 use askama::Template;
 use serde::Deserialize;
 
-use super::Route;
+use super::{Route, totp};
 use crate::filters::{self, isolated};
 use crate::reply::{self, Done, Outcome, Rejection};
 use crate::visit::{Visit, header};
 use client::{ApiCall, calls};
 use model::access::{NewUser, UserDetails, UserEdit, UserInvitation};
+use model::totp::TotpStatus;
 
 pub(super) const ROUTES: &[Route] = routes![
     page "people" => page,
@@ -16,6 +17,10 @@ pub(super) const ROUTES: &[Route] = routes![
     action "people/reset" => reset,
     action "people/role" => set_role,
     action "people/remove" => remove,
+    action "people/totp/prepare" => totp::prepare,
+    action "people/totp/enable" => totp::enable,
+    action "people/totp/disable" => totp::disable,
+    action "people/totp/reset" => totp::reset,
 ];
 
 /// The roles, with their labels and what each adds to the one before.
@@ -31,6 +36,7 @@ const ROLES: [(&str, &str, &str); 4] = [
 struct PeoplePage<'a> {
     visit: &'a Visit,
     people: Vec<UserDetails>,
+    totp: TotpStatus,
 }
 
 #[derive(Template)]
@@ -42,10 +48,10 @@ struct LinkPart<'a> {
 }
 
 #[derive(Deserialize)]
-struct Chosen {
-    name: String,
+pub(super) struct Chosen {
+    pub(super) name: String,
     #[serde(default)]
-    sure: bool,
+    pub(super) sure: bool,
 }
 
 async fn page(visit: &Visit) -> Outcome {
@@ -54,7 +60,8 @@ async fn page(visit: &Visit) -> Outcome {
     } else {
         Vec::new()
     };
-    reply::page("People", &PeoplePage { visit, people })
+    let totp = visit.fetch(calls::get_totp()).await?;
+    reply::page("People", &PeoplePage { visit, people, totp })
 }
 
 async fn link(visit: &Visit, name: &str, call: ApiCall<UserInvitation>) -> Outcome {

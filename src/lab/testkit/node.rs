@@ -67,6 +67,8 @@ pub struct Node {
     pub tokens: &'static [Token],
     /// Keys added to `[raft]` in its config.
     pub raft: String,
+    /// Further lines of `[listen]`.
+    pub listen: String,
     /// The tables of its channels.
     pub channels: String,
     /// Tables that are added to its config, after the channels.
@@ -103,6 +105,7 @@ impl Node {
             more: String::new(),
             env: Vec::new(),
             files_max: None,
+            listen: String::new(),
             patience: crate::PATIENCE,
             http: Http::new(),
             child: None,
@@ -111,7 +114,7 @@ impl Node {
 
     /// The content of its config.
     pub fn config(&self) -> String {
-        let Self { id, region, cluster, address, raft, channels, more, .. } = self;
+        let Self { id, region, cluster, address, listen, raft, channels, more, .. } = self;
         let [public, admin, peer] = self.ports;
         let data_dir = self.data_dir.display();
         let timing = self.timing_ms.map_or_else(String::new, |[heartbeat, election]| {
@@ -128,7 +131,7 @@ impl Node {
             "[node]\nid = {id}\nregion = \"{region}\"\ndata_dir = \"{data_dir}\"\n\
              cluster = \"{cluster}\"\n\n\
              [listen]\npublic = \"{address}:{public}\"\nadmin = \"{address}:{admin}\"\n\
-             peer = \"{address}:{peer}\"\n{advertised}\n\
+             peer = \"{address}:{peer}\"\n{advertised}{listen}\n\
              [admin]\ntokens = [\n{tokens}]\n\n\
              [raft]\n{timing}{raft}\n{channels}{more}"
         )

@@ -4,6 +4,7 @@ mod documents;
 mod everyday;
 mod people;
 mod settings;
+mod sign_in;
 
 use serde_json::Value;
 use testkit::Node;

@@ -7,13 +7,13 @@ use super::{accepts, send_as};
 use crate::support::api::{send, upload};
 use crate::support::command::{at, run};
 
-const PASSWORD: &str = "correct horse";
+pub(super) const PASSWORD: &str = "correct horse";
 
-async fn sign_in(node: &Node, body: Value) -> (u16, Value) {
+pub(super) async fn sign_in(node: &Node, body: Value) -> (u16, Value) {
     send_as(node, "", "POST", "/v1/session", body).await
 }
 
-async fn accept(node: &Node, name: &str, link: &Value) -> (u16, Value) {
+pub(super) async fn accept(node: &Node, name: &str, link: &Value) -> (u16, Value) {
     sign_in(
         node,
         json!({ "name": name, "invitation": link["invitation"], "new_password": PASSWORD }),
@@ -21,11 +21,11 @@ async fn accept(node: &Node, name: &str, link: &Value) -> (u16, Value) {
     .await
 }
 
-fn token((status, body): (u16, Value)) -> String {
+pub(super) fn token((status, body): (u16, Value)) -> String {
     body["token"].as_str().unwrap_or_else(|| panic!("{status}: {body}")).into()
 }
 
-async fn join(node: &Node, name: &str, role: &str) -> String {
+pub(super) async fn join(node: &Node, name: &str, role: &str) -> String {
     let link = send(node, "POST", "/v1/users", &json!({ "name": name, "role": role })).await;
     token(accept(node, name, &link).await)
 }
@@ -89,6 +89,7 @@ async fn sessions_work_everywhere_until_they_are_revoked() {
 async fn each_role_is_refused_each_other_operation() {
     let cluster = Cluster::start(1, |_| ()).await;
     let node = &cluster.nodes[0];
+    let of_own_login = "sign_out prepare_totp enable_totp disable_totp";
     let of_warehouse = "book_movements read_layout import_stock import_receipt receive_incoming take_return undo_change \
         open_stocktake save_counts clear_count apply_stocktake cancel_stocktake";
     let (api, mut session) = (node.get("/openapi.json").await, String::new());
@@ -100,7 +101,7 @@ async fn each_role_is_refused_each_other_operation() {
                 let id = &operation["operationId"];
                 let is_allowed = match operation["security"][0]["token"][0].as_str() {
                     None => true,
-                    Some("read") => method == "get" || id == "sign_out",
+                    Some("read") => method == "get" || of_own_login.split(' ').any(|own| id == own),
                     Some("write") => {
                         role == "manager"
                             || role == "warehouse" && of_warehouse.split(' ').any(|own| id == own)
