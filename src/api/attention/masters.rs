@@ -55,7 +55,7 @@ pub(super) fn coming_changes(found: &mut Findings, admin: &AdminApi, data: &Data
     let mut levels = Levels::new();
     for (sku, stock) in data.stock.iter() {
         for (location, level) in stock.levels.iter() {
-            if upgrade_change(admin, data, sku, &location, &level).is_some()
+            if upgrade_change(admin, sku, &location, &level).is_some()
                 && let Some(compared) = level.compared
             {
                 levels.entry(compared.channel).or_default().push(sku);

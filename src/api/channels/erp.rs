@@ -11,7 +11,7 @@ use state::ledger::{Comparison, Level};
 use state::links::catalogue::CatalogueRequest;
 use state::listing::{ListingId, ListingKey};
 use state::order::OrderSet;
-use state::{Amount, Command, Data};
+use state::{Command, Data};
 
 use super::pushes;
 use crate::http::extract::{Json, Path, Query};
@@ -95,22 +95,15 @@ pub(crate) fn coming_change(data: &Data, level: &Level) -> Option<i64> {
     (units != 0 && !erp.definition.pushes).then_some(units)
 }
 
-/// The same without the shipments of known orders, which stay deducted. Only the live state has the index that finds them.
+/// The same with the shipments of known orders, which stay deducted. Only the live state has the index that finds them.
 pub(crate) fn upgrade_change(
     admin: &AdminApi,
-    data: &Data,
     sku: &str,
     location: &str,
     level: &Level,
 ) -> Option<i64> {
-    let units = coming_change(data, level)?;
-    if units < 0 {
-        return Some(units);
-    }
-    let shipments = data.unbooked_shipments(admin.read().state().order_index(), sku, location);
-    let pending: Amount = shipments.values().map(|shipment| shipment.amount).sum();
-    let rest = units - pending.ceil();
-    (rest > 0).then_some(rest)
+    level.compared.as_ref().filter(|compared| compared.difference() != 0)?;
+    admin.read().state().first_reading_change(sku, location)
 }
 
 /// The newest settings of a channel. A changed connection reaches this node's running config only a moment later.
@@ -220,7 +213,7 @@ fn difference(
             since: rfc3339(since),
             status: status.into(),
             cause,
-            change: upgrade_change(admin, data, sku, location, level),
+            change: upgrade_change(admin, sku, location, level),
             drift: data.drifts.by_listing().get(&id).map(|drift| drift.number.to_string()),
         }
     };

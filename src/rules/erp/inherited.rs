@@ -59,13 +59,12 @@ impl Data {
     }
 
     /// The shipments of a level whose deliveries are due or wait, or whose copies are open in the ERP.
-    #[must_use]
-    pub fn unbooked_shipments(
+    pub(super) fn unbooked_shipments(
         &self,
         index: &OrderIndex,
         sku: &str,
         location: &str,
-    ) -> BTreeMap<OrderId, PendingShipment> {
+    ) -> Inherited {
         let mut found = Inherited::new();
         for previous in self.history_names(sku) {
             let name = previous.name.as_str();

@@ -197,6 +197,25 @@ impl Engine {
         Some(Reading { compared, correction: next - own, counted, replaces, inherited })
     }
 
+    /// The change of a level when it begins to follow its ERP's last known quantity, unless that is none.
+    #[must_use]
+    pub fn first_reading_change(&self, sku: &str, location: &str) -> Option<i64> {
+        let level = self.data.level(sku, location)?;
+        let compared = level.compared.as_deref().filter(|compared| compared.followed.is_none())?;
+        let (name, own) = (compared.channel.as_str(), level.exact_on_hand());
+        self.data.channels.get(name).filter(|erp| !erp.definition.pushes)?;
+        let row = OnHand {
+            listing: String::new(),
+            sku: None,
+            location: location.into(),
+            units: own.remainder() + compared.remainder + compared.on_hand,
+            free: None,
+        };
+        let reading = self.reading(name, sku, &level, &row, self.data.now)?;
+        let units = (own + reading.correction).floor() - own.floor();
+        (units != 0).then_some(units)
+    }
+
     /// Returns true if a master's row can change its level.
     pub(super) fn is_master_news(&self, channel: &str, row: &OnHand, began: Millis) -> bool {
         let Some(sku) = self.followed_sku(channel, row) else {

@@ -176,6 +176,27 @@ fn a_shipment_that_is_pending_at_the_upgrade_counts_once() {
     }
 }
 
+// A pending shipment hid a decrease, or a part of it.
+#[test]
+fn the_upgrade_makes_the_previewed_change_beside_a_pending_shipment() {
+    for (in_erp, change) in [(20_i64, None), (22, Some(2_i64)), (18, Some(-2)), (15, Some(-5))] {
+        for (fact, demand) in [("delivers", 0_i64), (COPY, 3)] {
+            let mut erp = Warehouse::of_release_0_4();
+            let row = format!("MUG*{in_erp} free={}", in_erp - demand);
+            if demand == 0 {
+                erp.tell("erp", fact).tell("shop", "order 1 NOW L1=MUG*3");
+            } else {
+                erp.tell("shop", "order 1 NOW L1=MUG*3").tell("erp", fact);
+            }
+            erp.tell("shop", "order 1 NOW L1=MUG*3+shipped:3").poll(&row);
+            assert_eq!(erp.0.state.first_reading_change("MUG", "main"), change, "{fact}: {row}");
+            let units = 17 + change.unwrap_or(0);
+            erp.play("upgrade").poll(&row).has(units, units);
+            assert_eq!(erp.0.state.first_reading_change("MUG", "main"), None);
+        }
+    }
+}
+
 #[test]
 fn shipments_stay_pending_while_their_product_is_gone() {
     let mut erp = Warehouse::new();
