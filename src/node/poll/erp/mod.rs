@@ -109,6 +109,34 @@ pub(super) struct ErpPolls {
 }
 
 impl ErpPolls {
+    /// Movements and till sales are probed from `since`, and the other lists from `began`.
+    fn new(
+        basis: ReadingBasis,
+        codes: CodeListing,
+        since: Millis,
+        began: Millis,
+        overlap: Millis,
+    ) -> Self {
+        Self {
+            basis,
+            moves: ProbeWindow::new(since, overlap),
+            had_marks: true,
+            sides: SIDE_LISTS.map(|(list, _)| {
+                ProbeWindow::new(if list == ProbedList::TillSales { since } else { began }, overlap)
+            }),
+            stock: StockCache::default(),
+            codes,
+            after: None,
+            page_size: PAGE_MAX,
+            is_all_requested: false,
+            batch_at: Instant::now(),
+            has_tills: true,
+            changed_at: Instant::now(),
+            checked_at: 0,
+            sizes: (0, 0),
+        }
+    }
+
     /// Returns true until all products were read once.
     pub(super) const fn needs_full_poll(&self) -> bool {
         !self.stock.is_complete
@@ -174,24 +202,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         }
         let PollRound { since, began, is_first, .. } = self.begin(0);
         let is_new = is_first || self.stage() != Stage::Done;
-        *polls = Some(ErpPolls {
-            basis,
-            moves: ProbeWindow::new(since, overlap),
-            had_marks: true,
-            sides: SIDE_LISTS.map(|(list, _)| {
-                ProbeWindow::new(if list == ProbedList::TillSales { since } else { began }, overlap)
-            }),
-            stock: StockCache::default(),
-            codes: if is_new { CodeListing::Skipped } else { CodeListing::After(None) },
-            after: None,
-            page_size: PAGE_MAX,
-            is_all_requested: false,
-            batch_at: Instant::now(),
-            has_tills: true,
-            changed_at: Instant::now(),
-            checked_at: 0,
-            sizes: (0, 0),
-        });
+        let codes = if is_new { CodeListing::Skipped } else { CodeListing::After(None) };
+        *polls = Some(ErpPolls::new(basis, codes, since, began, overlap));
     }
 
     /// Makes a quick poll. `round` gets the duration of the probe, and the time of its newest change.
@@ -491,5 +503,24 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     pub(super) fn note_vanished(&self, products: usize) {
         let note = (products > 0).then(|| NoteKind::StockVanished(products).into());
         self.metrics.notes.set(&self.channel.name, ChannelWork::Stock, note);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // Two calls in each poll of a quiet day would exceed 40 calls a minute.
+    #[tokio::test(start_paused = true)]
+    async fn only_an_idle_erp_with_tills_is_polled_less_often() {
+        let basis = ReadingBasis { resynced: 0, is_master: true };
+        let mut polls = ErpPolls::new(basis, CodeListing::Done, 0, 0, 0);
+        assert_eq!(polls.interval_min(), Duration::ZERO);
+        tokio::time::advance(IDLE_AFTER).await;
+        assert!((4_000..5_000).contains(&polls.interval_min().as_millis()));
+        polls.has_tills = false;
+        assert_eq!(polls.interval_min(), Duration::ZERO);
+        (polls.has_tills, polls.changed_at) = (true, Instant::now());
+        assert_eq!(polls.interval_min(), Duration::ZERO);
     }
 }
