@@ -236,7 +236,7 @@ enum CliCommand {
     #[command(after_help = "Example:\n  stockraft plan --sku MUG-01 --lag 15m --risk 0.1%\n  \
                             stockraft plan --velocity 20 --channels 3 --lag 5s --stock 500")]
     Plan(channel::plan::PlanArgs),
-    /// Creates the cluster's CA and node certificates.
+    /// Creates and lists the cluster's CA and node certificates.
     #[command(
         after_help = "Example:\n  stockraft cert ca && stockraft cert node --id 1 --host eu.example.net"
     )]
@@ -445,9 +445,7 @@ mod tests {
     #[test]
     fn every_group_has_show_and_list() {
         let root = command();
-        // `cert` only writes files.
-        let groups =
-            root.get_subcommands().filter(|sub| sub.has_subcommands() && sub.get_name() != "cert");
+        let groups = root.get_subcommands().filter(|sub| sub.has_subcommands());
         for group in groups {
             for verb in ["show", "list"] {
                 assert!(group.find_subcommand(verb).is_some(), "{} lacks {verb}", group.get_name());

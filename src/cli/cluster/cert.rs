@@ -8,9 +8,9 @@ use clap::Subcommand;
 use state::limits::{DAY_MS, SECOND_MS};
 
 use crate::cli::CommandError;
-use base::clock::now_ms;
+use base::clock::{now_ms, rfc3339};
 use base::terminal::print_line;
-use node::tls::Authority;
+use node::tls::{Authority, Validity};
 
 const LIFE_MS_MAX: u64 = 30 * 366 * DAY_MS;
 
@@ -41,10 +41,18 @@ pub(crate) enum CertCommand {
         #[arg(long, default_value = "10years", value_parser = life)]
         valid_for: u64,
     },
+    /// Lists the certificates in a directory's .pem files, and when each expires.
+    #[command(visible_alias = "show", after_help = "Example:\n  stockraft cert list --dir certs")]
+    List {
+        /// The directory to read.
+        #[arg(long, default_value = ".")]
+        dir: PathBuf,
+    },
 }
 
 pub(crate) fn run(command: CertCommand) -> Result<(), CommandError> {
     let (made, dir, name) = match command {
+        CertCommand::List { dir } => return list(&dir),
         CertCommand::Ca { dir } => {
             std::fs::create_dir_all(&dir)
                 .map_err(|error| CommandError::Operation(format!("{}: {error}", dir.display())))?;
@@ -74,6 +82,34 @@ pub(crate) fn run(command: CertCommand) -> Result<(), CommandError> {
     let made = made.map_err(CommandError::Operation)?;
     write(&dir.join(format!("{name}.key")), &made.key, 0o600)?;
     write(&dir.join(format!("{name}.pem")), &made.cert, 0o644)
+}
+
+/// Prints a line for each certificate, and for each PEM file that has none.
+fn list(dir: &Path) -> Result<(), CommandError> {
+    let failed =
+        |error: std::io::Error| CommandError::Operation(format!("{}: {error}", dir.display()));
+    let mut paths: Vec<PathBuf> = Vec::new();
+    for entry in std::fs::read_dir(dir).map_err(failed)? {
+        paths.push(entry.map_err(failed)?.path());
+    }
+    paths.retain(|path| path.extension().is_some_and(|extension| extension == "pem"));
+    paths.sort();
+    if paths.is_empty() {
+        print_line(&format!("no .pem files in {}", dir.display()));
+    }
+    for path in paths {
+        let pem = std::fs::read(&path).map_err(|error| error.to_string());
+        match pem.and_then(|pem| Validity::of_pem(&pem)) {
+            Ok(certificates) => {
+                for Validity { ends, .. } in certificates {
+                    let verb = if ends < now_ms() { "expired" } else { "expires" };
+                    print_line(&format!("{}: {verb} at {}", path.display(), rfc3339(ends)));
+                }
+            }
+            Err(reason) => print_line(&format!("{}: {reason}", path.display())),
+        }
+    }
+    Ok(())
 }
 
 /// Parses the life of a certificate into milliseconds.

@@ -37,6 +37,14 @@ impl Validity {
         Ok(Self { begins: ms(parsed.validity().not_before), ends: ms(parsed.validity().not_after) })
     }
 
+    /// The validity of each certificate in a PEM text.
+    ///
+    /// # Errors
+    /// If the text has no certificate, or a damaged one.
+    pub fn of_pem(pem: &[u8]) -> Result<Vec<Self>, String> {
+        chain(pem)?.iter().map(|der| Self::of(der.as_ref())).collect()
+    }
+
     const fn life(self) -> Millis {
         self.ends.saturating_sub(self.begins)
     }

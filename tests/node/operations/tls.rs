@@ -41,6 +41,18 @@ async fn end_of(node: &Node, purpose: &str) -> Option<String> {
     own["ends_at"].as_str().map(Into::into)
 }
 
+#[test]
+fn a_directory_lists_its_certificates() {
+    let dir = tempfile::tempdir().unwrap();
+    let list = |verb: &str| run(stockraft().args(["cert", verb, "--dir"]).arg(dir.path()));
+    list("list").ends(0, "no .pem files");
+    cert(dir.path(), "ca");
+    cert(dir.path(), "node --id 1");
+    fs::write(dir.path().join("empty.pem"), "").unwrap();
+    let listed = list("show").ends(0, "ca.pem: expires at 2").ends(0, "node-1.pem: expires at 2");
+    assert_eq!(listed.ends(0, "empty.pem: there is no certificate").said.lines().count(), 3);
+}
+
 // A certificate is replaced every few weeks. A restart for that, or a wrong file, must not cost a webhook.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_listener_takes_a_new_certificate_and_no_wrong_one() {
