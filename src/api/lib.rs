@@ -14,12 +14,14 @@
 //! | `audits` | checks of the channels and of the ledger |
 //! | `queue` | topics, messages, dead letters and schedules |
 //! | `people` | people, their invitations, passwords, second factors and sessions |
+//! | `access` | the list of all credentials, their last use and their revocation |
 //! | `settings` | mail, chats, backups, endpoints and tokens that the cluster keeps |
 //! | `cluster` | members, backups, probes and metrics |
 //! | `openapi` | the `OpenAPI` document, its examples, and the reference page |
 //! | `http` | shared: tokens, routes, parsing, proposals, views and errors |
 #![forbid(unsafe_code)]
 
+pub mod access;
 pub mod attention;
 mod audits;
 mod caches;
@@ -131,6 +133,8 @@ pub struct AdminParts {
     pub clock_watch: Arc<ClockWatch>,
     /// Limits on requests that run at once.
     pub turns: Turns,
+    /// Stored tokens and last uses.
+    pub access: Arc<access::AccessCache>,
     /// The caches of order lists and reports.
     pub caches: Arc<PageCaches>,
     /// The results that are kept between two lists of what waits for a person.
@@ -261,6 +265,7 @@ fn random_id() -> Result<String, Problem> {
 }
 
 const ROUTES: &[&[http::route::Route]] = &[
+    access::ROUTES,
     attention::ROUTES,
     audits::ROUTES,
     changes::ROUTES,

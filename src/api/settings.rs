@@ -101,7 +101,8 @@ async fn put(
     let sealed = admin.vault.seal_setting(&name, &values);
     let sealed =
         sealed.ok_or_else(|| Problem::internal("the setting cannot be encrypted".into()))?;
-    commit(&admin, name, Some(sealed)).await?;
+    let creator = (values.get("secret") != previous.get("secret")).then_some(asker.name.as_str());
+    commit(&admin, creator, name, Some(sealed)).await?;
     Ok(Json(SavedSetting { token }))
 }
 
@@ -144,7 +145,7 @@ async fn remove(
         check_not_in_file(&admin, &name)?;
         return Err(Problem::missing("there is no such setting".into()));
     }
-    commit(&admin, name, None).await.map(|()| view::DONE)
+    commit(&admin, None, name, None).await.map(|()| view::DONE)
 }
 
 /// Posts a signed test message to an endpoint, from this node. Its `type` is `test`.
@@ -194,10 +195,15 @@ fn check_not_in_file(admin: &AdminApi, name: &str) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Commits a setting, and waits until this node uses it.
-async fn commit(admin: &AdminApi, name: String, sealed: Option<Sealed>) -> Result<(), Problem> {
+/// Commits a setting, and waits until this node uses it. Only a new secret has a `creator`.
+async fn commit(
+    admin: &AdminApi,
+    creator: Option<&str>,
+    name: String,
+    sealed: Option<Sealed>,
+) -> Result<(), Problem> {
     let former_group = EndpointGroup::owned_by(admin, &name);
-    let requester = Requester { idempotency: None, token: None };
+    let requester = Requester { idempotency: None, token: creator };
     let ((index, _), _) = admin.submit_as(requester, ApiRequest::Setting(name, sealed)).await?;
     let mut applied = admin.settings_applied.subscribe();
     // It is stored in any case, and an error would lose the secret of a new token.

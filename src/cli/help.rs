@@ -20,7 +20,7 @@ const GROUPS: Groups = &[
     ),
     ("Channel", &["channel", "policy", "plan", "drift"]),
     ("Monitoring", &["attention", "audit", "report", "doctor"]),
-    ("Administration", &["user", "setting", "queue"]),
+    ("Administration", &["user", "access", "setting", "queue"]),
     ("Cluster", &["setup", "join", "cluster", "cert", "check"]),
     ("Other", &["sim", "sim-marketplace", "completions", "man"]),
 ];

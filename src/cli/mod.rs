@@ -7,12 +7,13 @@
 //! | `channel` | `channel`, `policy`, `drift`, `plan` |
 //! | `import` | commands that send files; `change`, `feed` |
 //! | `cluster` | `cluster`, `setup`, `join`, `cert`, `check`, `doctor` |
-//! | `order`, `queue`, `attention`, `audit`, `report`, `user`, `setting`, `sim_marketplace` | the command of the same name |
+//! | `order`, `queue`, `attention`, `audit`, `report`, `user`, `access`, `setting`, `sim_marketplace` | the command of the same name |
 //! | `help`, `manual` | the groups of `--help`; `completions`, `man` |
 //! | `ask`, `output`, `error`, `logging` | shared: requests to a node, tables and JSON, errors, the log |
 //!
 //! `demo` and `sim` are in `src/lab/`.
 
+mod access;
 mod ask;
 mod attention;
 mod audit;
@@ -155,6 +156,9 @@ enum CliCommand {
     /// Manages console users, and recovers a lost login.
     #[command(after_help = "Example:\n  stockraft user invite NAME --role owner")]
     User(user::UserArgs),
+    /// Lists and revokes sessions, tokens, invitations and pairing codes.
+    #[command(after_help = "Example:\n  stockraft access list")]
+    Access(access::AccessArgs),
     /// Manages email, chat, backup, webhook and API token settings.
     #[command(after_help = "Example:\n  stockraft setting list")]
     Setting(setting::SettingArgs),
@@ -358,6 +362,7 @@ async fn run(command: CliCommand) -> Result<(), CommandError> {
         CliCommand::Cluster { command } => Box::pin(cluster::run(command)).await,
         CliCommand::Attention(args) => attention::run(args).await,
         CliCommand::User(args) => user::run(args).await,
+        CliCommand::Access(args) => access::run(args).await,
         CliCommand::Setting(args) => setting::run(args).await,
         CliCommand::Report(args) => Box::pin(report::run(args)).await,
         CliCommand::Audit(args) => audit::run(args).await,

@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 
-use super::ask::{fetch, fetch_at_most};
+use super::ask::{fetch, fetch_all, fetch_at_most};
 use super::output::{Rows, cell, headings, print_warning, show, table};
 use super::{CommandError, NodeAddress, one_of};
 use base::terminal::print_error;
@@ -50,6 +50,22 @@ pub(super) enum OrderCommand {
         /// Units that go to the location `damaged`.
         #[arg(long, default_value_t = 0)]
         damaged: u32,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Lists the units that checkouts hold, with or without an order.
+    #[command(after_help = "Example:\n  stockraft order holds")]
+    Holds {
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Returns the units of a checkout to sale. If the buyer still pays, they may be oversold.
+    #[command(after_help = "Example:\n  stockraft order release woo 1042")]
+    Release {
+        /// The channel.
+        channel: String,
+        /// The order's id from `order holds`.
+        order: String,
         #[command(flatten)]
         target: NodeAddress,
     },
@@ -127,10 +143,36 @@ pub(super) async fn run(command: OrderCommand) -> Result<(), CommandError> {
             print_warning(all.items.iter().find_map(|item| item.warning.as_deref()));
             Ok(())
         }
+        OrderCommand::Holds { target } => holds(&target).await,
+        OrderCommand::Release { channel, order, target } => {
+            let done = fetch(&target, calls::release_checkout_hold(&channel, &order)).await?;
+            show(&target, &done, |_| vec![vec!["released".into()]]);
+            Ok(())
+        }
         OrderCommand::Close { channel, numbers, outcome, target } => {
             close(&target, &channel, &numbers, &OrderClosing { outcome }).await
         }
     }
+}
+
+async fn holds(target: &NodeAddress) -> Result<(), CommandError> {
+    let all = fetch_all(target, calls::list_checkout_holds()).await?;
+    show(target, &all, |all| {
+        let mut rows = vec![headings(&["channel", "order", "sku", "quantity", "expires_at"])];
+        for hold in &all.items {
+            for line in &hold.lines {
+                rows.push(vec![
+                    cell(&hold.channel),
+                    cell(&hold.order),
+                    cell(&line.sku),
+                    cell(&line.quantity),
+                    cell(&hold.expires_at),
+                ]);
+            }
+        }
+        rows
+    });
+    Ok(())
 }
 
 async fn list(request: OrderFilterArgs) -> Result<(), CommandError> {

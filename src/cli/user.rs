@@ -34,7 +34,7 @@ enum UserCommand {
     /// Changes a user's role.
     #[command(after_help = "Example:\n  stockraft user set NAME --role manager")]
     Set(NameAndRole),
-    /// Prints a new link for a user who has lost their password or invitation.
+    /// Ends a user's password and sessions, and prints a link that sets a new password.
     #[command(after_help = "Example:\n  stockraft user reset NAME")]
     Reset {
         /// The user's name.

@@ -23,7 +23,7 @@ use model::channels::{
     ChannelDetails, ChannelPlaces, Decided, DecidedDrifts, DriftDetails, DriftsDecision, ErpPage,
     PauseRequestBody, PushRequest, PushSwitch, RefusedListing, StockDifference,
 };
-use model::checkout::{CheckoutDetails, CheckoutPairing};
+use model::checkout::{CheckoutDetails, CheckoutHold, CheckoutPairing};
 use model::cluster::{
     AddressChange, BackupStatus, CheckVerdict, ClusterStatus, Confirmation, Founding,
     LeadershipTransfer, MemberSpec, NodeHealth, Recovered, Recovery, RemovedMember,
@@ -32,6 +32,7 @@ use model::connect::{
     ChallengeDetails, ClusterKey, ConnectRequest, ConnectionDetails, ConsentPage, ConsentState,
     KindDetails, OpeningChoice, OpeningDetails, PastedConsent,
 };
+use model::credentials::AccessEntry;
 use model::documents::{DocumentDetails, DocumentLineDetails, DocumentRequest, DocumentResult};
 use model::explain::Explained;
 use model::feeds::{FeedDefinition, FeedDetails, FeedResult};
@@ -167,6 +168,8 @@ operations! {
     GET "/v1/channels/{channel}/checkout" get_checkout(channel: &str) => CheckoutDetails;
     POST "/v1/channels/{channel}/checkout/pairing" pair_checkout(channel: &str) => CheckoutPairing;
     GET "/v1/channels/{channel}/checkout/plugin" get_checkout_plugin(channel: &str) => RawFile;
+    GET "/v1/checkout-holds" list_checkout_holds() => ListPage<CheckoutHold>;
+    DELETE "/v1/checkout-holds/{channel}/{order}" release_checkout_hold(channel: &str, order: &str) => Confirmation;
     POST "/v1/channels/{channel}/close" close_channel(channel: &str) body: &CloseRequest => ChannelDetails;
     GET "/v1/channels/{channel}/connection" get_connection(channel: &str) => ConnectionDetails;
     PUT "/v1/channels/{channel}/connection" connect_channel(channel: &str) body: &ConnectRequest => ConnectionDetails;
@@ -283,6 +286,8 @@ operations! {
     POST "/v1/session/totp/disable" disable_totp() body: &TotpRemoval => Confirmation;
     POST "/v1/session/totp/enable" enable_totp() body: &TotpActivation => RecoveryCodes;
     POST "/v1/session/totp/prepare" prepare_totp() => TotpSetup;
+    GET "/v1/access" list_access() => ListPage<AccessEntry>;
+    DELETE "/v1/access/{id}" revoke_access(id: &str) => Confirmation;
     GET "/v1/users" list_users() => ListPage<UserDetails>;
     POST "/v1/users" invite_user() body: &NewUser => UserInvitation;
     DELETE "/v1/users/{name}" remove_user(name: &str) => Confirmation;

@@ -115,7 +115,28 @@ impl<'a> SettingName<'a> {
     }
 }
 
+/// Reads the values of the setting `token.NAME`.
+pub fn token(name: &str, values: &SettingValues) -> Result<AdminToken, String> {
+    let mut token: AdminToken = SettingName::Token(name).section(values)?;
+    token.secret.resolve(Path::new(""), true)?;
+    Ok(token)
+}
+
 impl Config {
+    /// The tokens of the file, without those of the cluster.
+    pub fn file_tokens(&self) -> impl Iterator<Item = &AdminToken> {
+        self.admin.tokens.iter().filter(move |token| {
+            let mut stored = self.stored.used.iter();
+            !stored.any(|name| name.strip_prefix("token.") == Some(token.name.as_str()))
+        })
+    }
+
+    /// The file's token with this name.
+    #[must_use]
+    pub fn file_token(&self, name: &str) -> Option<&AdminToken> {
+        self.file_tokens().find(|token| token.name == name)
+    }
+
     /// The settings that the file has, with their main values.
     #[must_use]
     pub fn file_settings(&self) -> BTreeMap<String, SettingValues> {
@@ -191,10 +212,9 @@ impl Config {
                 name
             }
             SettingName::Token(own) => {
-                let mut token: AdminToken = setting.section(values)?;
-                token.secret.resolve(Path::new(""), true)?;
+                let new = token(own, values)?;
                 self.admin.tokens.retain(|token| token.name != own);
-                self.admin.tokens.push(token);
+                self.admin.tokens.push(new);
                 "admin"
             }
         };

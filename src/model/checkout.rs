@@ -44,3 +44,20 @@ pub struct CheckoutPairing {
     /// The addresses for the requests.
     pub urls: Vec<String>,
 }
+
+/// The units that a shop's checkout holds for one buyer.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct CheckoutHold {
+    pub channel: String,
+    /// The id that the shop gave the order, which may not have arrived yet.
+    pub order: String,
+    pub lines: Vec<CheckoutHoldLine>,
+    pub expires_at: String,
+}
+
+/// The held units of one listing.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct CheckoutHoldLine {
+    pub sku: String,
+    pub quantity: i64,
+}

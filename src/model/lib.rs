@@ -14,6 +14,7 @@
 //! | `queue` | topics, messages and dead letters |
 //! | `cluster`, `joining`, `rotation`, `access` | members, their health and their check; invitations; new keys; tokens and people |
 //! | `totp` | two-step sign-in |
+//! | `credentials` | the list of all access |
 //! | `settings` | mail, chats, backups and tokens that the cluster keeps |
 //! | `page`, `problem`, `open_enum` | shared: lists; errors; kinds and statuses |
 //!
@@ -42,6 +43,7 @@ pub mod checkout;
 pub mod cluster;
 pub mod conditions;
 pub mod connect;
+pub mod credentials;
 pub mod documents;
 pub mod errors;
 pub mod explain;

@@ -174,6 +174,7 @@ impl Node {
         let escrow = Escrow::new(member.clone(), inbox.clone(), on_time, raft.removed(), counts);
         task::spawn_in(&tasks, escrow.clone().run(stop()));
         let admin = AdminParts {
+            access: api::access::AccessCache::of(&member.replica),
             channel_tests: api::ChannelTests::default(),
             config: Arc::clone(&config),
             replica: Arc::clone(&member.replica),

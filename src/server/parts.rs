@@ -121,7 +121,7 @@ impl NodeParts {
         stop: CancellationToken,
     ) -> Arc<Self> {
         let file = Config::clone(&admin.config);
-        // A stored token must work from the first request on.
+        // Stored settings must apply from the first request on.
         let config = Arc::new(file.clone().with_stored(&admin.vault.settings()));
         let issuers = Arc::new(Issuers::new(&config.channels, &config.node.data_dir));
         let webhooks = watch::Sender::new(Arc::new(webhooks(&admin, issuers)));
@@ -136,6 +136,8 @@ impl NodeParts {
         );
         let fetch = Box::pin(api::feeds::fetch_due(apis.subscribe()));
         task::spawn_in(&tasks, stop.child_token().run_until_cancelled_owned(fetch));
+        let upkeep = Box::pin(api::access::upkeep(apis.subscribe()));
+        task::spawn_in(&tasks, stop.child_token().run_until_cancelled_owned(upkeep));
         task::spawn_in(&tasks, api::serve(api, apis.subscribe(), stop.child_token()));
         let started = file.written.clone();
         let running =

@@ -127,7 +127,11 @@ fn dispatch_request(engine: &mut Engine, work: &mut Work, request: ApiRequest) -
         ApiRequest::Return(order, goods) => {
             RequestOutcome::Changed(engine.take_return(work, &order, goods))
         }
-        ApiRequest::Setting(name, value) => engine.put_setting(name, value),
+        ApiRequest::Setting(name, value) => engine.put_setting(work, name, value),
+        ApiRequest::Access(request) => engine.change_access(work, request),
+        ApiRequest::ReleaseCheckout(order) => {
+            RequestOutcome::Changed(engine.release_checkout(work, &order))
+        }
         ApiRequest::CloseOrder(request) => {
             RequestOutcome::Changed(engine.close_order(work, &request))
         }

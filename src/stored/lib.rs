@@ -14,13 +14,14 @@
 //! | [`changes`] | imports, receipts and feeds, with the rows that undo them |
 //! | [`messages`] | messages about changed levels and orders |
 //! | [`audit`], [`notices`] | findings, events and errors that a person should see |
-//! | [`people`], [`machine`] | people and sessions; the cluster's identity, keys and version |
+//! | [`people`], [`access`], [`machine`] | people and sessions; the records of credentials; the cluster's identity, keys and version |
 #![no_std]
 #![forbid(unsafe_code)]
 #![deny(clippy::float_arithmetic)]
 
 extern crate alloc;
 
+pub mod access;
 pub mod allocation;
 pub mod audit;
 pub mod changes;

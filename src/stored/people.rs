@@ -163,7 +163,21 @@ pub fn login(name: &str) -> String {
     composed(name.trim()).to_lowercase()
 }
 
+impl Person {
+    /// Their sessions, including expired ones.
+    #[must_use]
+    pub fn sessions(&self) -> &[Ticket] {
+        &self.sessions
+    }
+}
+
 impl Ticket {
+    /// The hash of its secret.
+    #[must_use]
+    pub const fn key(&self) -> Key {
+        self.hash
+    }
+
     fn admits(&self, hash: &Key, now: Millis) -> bool {
         self.hash == *hash && now < self.ends
     }
@@ -218,6 +232,27 @@ impl People {
                     .ok_or(PeopleRejection::InvitationEnded)
             }
         }
+    }
+
+    /// The invitation that the first start has printed.
+    #[must_use]
+    pub const fn first_owner(&self) -> Option<&Ticket> {
+        self.first_owner.as_ref()
+    }
+
+    /// Ends the invitation with this hash.
+    pub fn end_invitation(&mut self, hash: &Key) {
+        self.first_owner.take_if(|ticket| ticket.hash == *hash);
+        for person in self.all_mut() {
+            person.invitation.take_if(|ticket| ticket.hash == *hash);
+        }
+    }
+
+    /// Ends the password and the sessions of a person, and returns their stored name.
+    pub fn end_login(&mut self, name: &str) -> Option<String> {
+        let person = self.named_mut(name).ok()?;
+        (person.password, person.sessions) = (None, Vec::new());
+        Some(person.name.clone())
     }
 
     /// Ends all sessions and invitations. A backup may hold some that were revoked since.

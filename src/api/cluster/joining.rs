@@ -14,8 +14,10 @@ use cluster::Member;
 use state::command::{ApiRequest, RequestedChange};
 use state::limits::{ANSWER_KEEP_MS, HOUR_MS, NAME_LEN_MAX, SECOND_MS};
 use state::machine::trust::{OpenInvitation, TrustEvent};
+use state::people::CredentialId;
 use state::{Command, Key, Reply};
 
+use crate::access::invitations;
 use crate::http::access;
 use crate::http::extract::{Json, Path, RequestBody};
 use crate::http::view::DONE;
@@ -47,7 +49,7 @@ fn record(invitation: &Invitation, what: &str) -> Key {
 }
 
 /// The id by which people name an invitation.
-fn id_of(key: &Key) -> String {
+pub(crate) fn id_of(key: &Key) -> String {
     hex::encode(key).chars().take(12).collect()
 }
 
@@ -89,7 +91,7 @@ impl AdminApi {
     async fn open_invitation(
         &self,
         invitation: &Invitation,
-        made_by: String,
+        made_by: &str,
     ) -> Result<Option<String>, Problem> {
         if self.read().state().before_0_4() {
             return self
@@ -97,9 +99,12 @@ impl AdminApi {
                 .await
                 .map(|_| None);
         }
-        let (key, open) =
-            (record(invitation, "used"), OpenInvitation { ends: invitation.ends, made_by });
+        let (key, open) = (
+            record(invitation, "used"),
+            OpenInvitation { ends: invitation.ends, made_by: made_by.into() },
+        );
         self.change(&Command::Trust(TrustEvent::Invite(key, open))).await?;
+        invitations::bind(self, made_by, CredentialId::NodeInvitation(key)).await?;
         Ok(Some(id_of(&key)))
     }
 
@@ -122,7 +127,7 @@ impl AdminApi {
     }
 
     /// The invitations that can still be used.
-    fn usable_invitations(&self) -> Vec<(Key, OpenInvitation)> {
+    pub(crate) fn usable_invitations(&self) -> Vec<(Key, OpenInvitation)> {
         let all = self.read().state().data().trust.invitations.clone();
         all.into_iter()
             .filter(|(key, open)| now_ms() <= open.ends && self.recorded(key).is_none())
@@ -185,7 +190,7 @@ pub(crate) async fn invite(
         ends: now_ms() + valid_ms,
         secret: hex::encode(secret),
     };
-    let id = admin.open_invitation(&invitation, asker.name).await?;
+    let id = admin.open_invitation(&invitation, &asker.name).await?;
     Ok((
         StatusCode::CREATED,
         Json(NewInvitation {
@@ -258,6 +263,7 @@ pub(crate) async fn join(
     let grant = grant(&admin)?;
     let _turn = Arc::clone(&admin.turns.founding).lock_owned().await;
     admin.barrier().await?;
+    invitations::end_orphans(&admin).await?;
     admin.check_invitation(&invitation)?;
     let (used, content) = (record(&invitation, "used"), key(&body.0));
     let at_address = || {
@@ -351,9 +357,7 @@ fn grant(admin: &AdminApi) -> Result<NodeGrant, Problem> {
         })
     });
     // In the new node's file, a token of the cluster could no longer be revoked.
-    let is_stored = |name: &str| config.stored.used.contains(&format!("token.{name}"));
-    let tokens = config.admin.tokens.iter().filter(|token| !is_stored(&token.name));
-    let tokens = tokens.map(|token| GrantedToken {
+    let tokens = config.file_tokens().map(|token| GrantedToken {
         name: token.name.clone(),
         secret: token.secret.expose().into(),
         scopes: access::scopes(token).map(|scope| scope.name().into()).collect(),

@@ -11,11 +11,11 @@ use axum::http::{HeaderMap, HeaderValue, Method, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use parking_lot::Mutex;
-use sha2::{Digest, Sha256};
-use subtle::ConstantTimeEq;
+use state::people::CredentialId;
 
 use super::extract::Json;
 use super::parameters;
+use crate::access::tokens;
 use crate::people::sessions;
 use crate::{AdminApi, Problem};
 use base::http::Caller;
@@ -81,28 +81,19 @@ pub(crate) fn bearer(headers: &HeaderMap) -> &str {
 /// The token or the person that sent a request.
 async fn asker(
     admin: &AdminApi,
+    scope: Scope,
     method: &Method,
     headers: &HeaderMap,
 ) -> Result<Option<TokenDetails>, Problem> {
-    let Some(token) = sent_token(admin, headers) else {
-        return sessions::person(admin, bearer(headers), !method.is_safe()).await;
-    };
-    let scopes = scopes(token).map(Into::into).collect();
-    Ok(Some(TokenDetails { name: token.name.clone(), scopes, role: None }))
-}
-
-/// The token of a request. It is compared with all known tokens, by hash, so that neither the time nor the response says
-/// how close a guess was.
-pub(crate) fn sent_token<'a>(admin: &'a AdminApi, headers: &HeaderMap) -> Option<&'a AdminToken> {
-    let sent = Sha256::digest(bearer(headers));
-    let mut found = None;
-    for token in &admin.config.admin.tokens {
-        let expected = Sha256::digest(token.secret.expose());
-        if bool::from(expected.as_slice().ct_eq(sent.as_slice())) {
-            found = Some(token);
-        }
+    let secret = bearer(headers);
+    if let Some(token) = tokens::find_current(admin, secret, scope).await {
+        return Ok(Some(token));
     }
-    found
+    let person = sessions::person(admin, secret, !method.is_safe()).await?;
+    if person.is_some() {
+        admin.access.uses.record(CredentialId::Session(connectors::key(secret.as_bytes())));
+    }
+    Ok(person)
 }
 
 /// Refuses an asker who could give others, by a login or a token, more than they may do themselves.
@@ -147,7 +138,7 @@ pub(crate) async fn check(
 ) -> Response {
     let Guard { admin, scope, parameters } = &*guard;
     let guesses = request.headers().contains_key(AUTHORIZATION);
-    let found = match asker(admin, request.method(), request.headers()).await {
+    let found = match asker(admin, *scope, request.method(), request.headers()).await {
         Ok(found) => found,
         Err(problem) => return problem.into_response(),
     };

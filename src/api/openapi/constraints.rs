@@ -43,6 +43,7 @@ const CHOICES: &[(&str, &[&str])] = &[
     ("DocumentRequest.action", model::documents::DocumentAction::NAMES),
     ("DocumentDetails.status", model::documents::DocumentStatus::NAMES),
     ("DocumentDetails.kind", model::documents::DocumentType::NAMES),
+    ("AccessEntry.kind", model::credentials::AccessKind::NAMES),
     ("CodedError.code", model::errors::ErrorCode::NAMES),
     ("FeedResult.status", model::feeds::FeedOutcome::NAMES),
     ("FeedDetails.status", model::feeds::FeedStatus::NAMES),

@@ -3,6 +3,7 @@
 pub(crate) mod deliveries;
 pub(crate) mod delivery_status;
 pub(crate) mod directory;
+mod holds;
 mod returns;
 pub(crate) mod timeline;
 mod updates;
@@ -36,9 +37,9 @@ use model::{Named as _, OpenEnum};
 use node::replica::Frozen;
 
 pub(crate) const ROUTES: &[Route] = routes! {
-    Read: list, deliveries::order, timeline::get, delivery_status::get, returns::list;
+    Read: list, deliveries::order, timeline::get, delivery_status::get, returns::list, holds::list;
     Stock: returns::take;
-    Write: close;
+    Write: close, holds::release;
 };
 
 /// Orders that one page examines: of the index, where each costs a search in its bucket, and of all orders.

@@ -11,8 +11,9 @@ use axum::extract::State;
 use state::Key;
 use state::command::ApiRequest;
 use state::limits::{PEOPLE_MAX, PERSON_INVITATION_MS};
-use state::people::{PeopleRejection, PeopleRequest, Person, PersonRole, login};
+use state::people::{CredentialId, PeopleRejection, PeopleRequest, Person, PersonRole, login};
 
+use crate::access::invitations;
 use crate::http::extract::{Json, Path};
 use crate::http::route::{Route, routes};
 use crate::http::{access, view};
@@ -105,6 +106,9 @@ async fn commit(
     request: PeopleRequest,
 ) -> Result<(), Problem> {
     asker.map_or(Ok(()), access::check_allows_all)?;
+    if invitations::is_used_by(&request) {
+        invitations::end_orphans(admin).await?;
+    }
     let requester = Requester { idempotency: None, token: asker.map(|asker| asker.name.as_str()) };
     admin.submit_as(requester, ApiRequest::People(request)).await.map(drop)
 }
@@ -160,10 +164,12 @@ async fn invite(
     check_name(&admin, &name)?;
     let (invitation, hash) = invitation(&admin, Some(&name))?;
     commit(&admin, Some(&asker), PeopleRequest::Invite(name, stored_role(&role)?, hash)).await?;
+    invitations::bind(&admin, &asker.name, CredentialId::Invitation(hash)).await?;
     Ok(Json(invitation))
 }
 
-/// Replaces the invitation of a person who has lost it, or their password. That password works until the link is used.
+/// Replaces the invitation of a person who has lost it, or their password. Their password, their sessions and the
+/// invitations that they made end at once.
 #[utoipa::path(post, path = "/v1/users/{name}/invitation", operation_id = "reset_user", tag = "people",
     params(("name" = String, Path)), responses((status = 200, body = UserInvitation)))]
 async fn invite_again(
@@ -173,6 +179,7 @@ async fn invite_again(
 ) -> Result<Json<UserInvitation>, Problem> {
     let (invitation, hash) = invitation(&admin, Some(&name))?;
     commit(&admin, Some(&asker), PeopleRequest::InviteAgain(name, hash)).await?;
+    invitations::bind(&admin, &asker.name, CredentialId::Invitation(hash)).await?;
     Ok(Json(invitation))
 }
 

@@ -19,7 +19,7 @@ use model::access::{NewSession, SessionRequest, TokenDetails, TokenScope};
 use model::cluster::Confirmation;
 
 /// The beginning of each session's token.
-const PREFIX: &str = "session-";
+pub(crate) const PREFIX: &str = "session-";
 /// Most bytes of a sign-in, which anybody may send.
 const SIGN_IN_BYTES_MAX: usize = 8 << 10;
 

@@ -8,11 +8,12 @@ use axum::http::Method;
 use axum::response::{IntoResponse as _, Response};
 
 use super::messages;
+use crate::access::tokens;
 use crate::http::access;
 use crate::http::extract::{Path, RequestBody};
 use crate::{AdminApi, BODY_BYTES_MAX};
 use base::http::Caller;
-use config::Scope;
+use model::access::TokenScope;
 use node::listen::ClientBody;
 
 /// A request that may be carried out.
@@ -42,9 +43,8 @@ impl WorkRequest {
         if !is_plain || request.method() != Method::POST {
             return None;
         }
-        let asker = access::sent_token(admin, request.headers());
-        let allows_work = |scope: &Scope| matches!(scope, Scope::Queue | Scope::Write);
-        let asker = asker.filter(|asker| asker.scopes.iter().any(allows_work))?;
+        let asker = tokens::find(admin, access::bearer(request.headers()));
+        let asker = asker.filter(|asker| asker.allows(TokenScope::Queue))?;
         let (topic, caller) = (topic.to_owned(), request.extensions().get::<Caller>()?.clone());
         access::admit(&asker.name, request);
         Some(Self { topic, verb, caller })

@@ -335,5 +335,6 @@ pub(crate) async fn restore(
         });
         std::iter::once("done".into()).chain(copy).chain(in_shadow).map(|line| vec![line]).collect()
     });
+    Box::pin(crate::cli::access::warn_of_restored(target)).await;
     Ok(())
 }

@@ -15,6 +15,7 @@ macro_rules! routes {
     (@action) => { true };
 }
 
+mod access;
 mod attention;
 mod audit;
 mod changes;
@@ -51,7 +52,7 @@ struct Route {
     view: View,
 }
 
-const ROUTES: [&[Route]; 15] = [
+const ROUTES: [&[Route]; 16] = [
     stock::ROUTES,
     attention::ROUTES,
     orders::ROUTES,
@@ -64,6 +65,7 @@ const ROUTES: [&[Route]; 15] = [
     audit::ROUTES,
     rules::ROUTES,
     people::ROUTES,
+    access::ROUTES,
     settings::ROUTES,
     system::ROUTES,
     help::ROUTES,

@@ -172,11 +172,16 @@ impl Vault {
     /// The cluster's settings. Their values are `None` if this node lacks the key.
     #[must_use]
     pub fn settings(&self) -> BTreeMap<String, Option<SettingValues>> {
-        let open = |name: &str, sealed| {
-            codec::decode(&self.keys.unseal(&setting_context(name), &sealed)?).ok()
-        };
         let all = self.member.read_state(|state| state.data().settings.clone());
-        all.into_iter().map(|(name, sealed)| (name.clone(), open(&name, sealed))).collect()
+        all.into_iter()
+            .map(|(name, sealed)| (name.clone(), self.open_setting(&name, &sealed)))
+            .collect()
+    }
+
+    /// The values of a setting; `None` if this node lacks the key.
+    #[must_use]
+    pub fn open_setting(&self, name: &str, sealed: &Sealed) -> Option<SettingValues> {
+        codec::decode(&self.keys.unseal(&setting_context(name), sealed)?).ok()
     }
 
     /// Seals the secret of a person's authenticator app; `None` without a key.

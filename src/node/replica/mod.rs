@@ -7,7 +7,7 @@
 //! its state.
 
 use std::cell::Cell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
@@ -18,6 +18,7 @@ use cluster::{
 };
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use state::channel::connections::Sealed;
 use state::{Command, Data, Effects, Stamp, State};
 use tokio::sync::{Notify, watch};
 
@@ -55,6 +56,9 @@ pub fn entry_in_progress() -> Option<u64> {
     APPLYING.get()
 }
 
+/// The settings that the cluster keeps.
+pub type SealedSettingsByName = Arc<BTreeMap<String, Sealed>>;
+
 /// The replica, shared by the parts of a node.
 pub type Shared = Arc<RwLock<Replica>>;
 
@@ -84,6 +88,7 @@ pub struct Replica {
     /// Notified when the lock is free again after `apply`.
     unlocked: Arc<Notify>,
     known_channels: watch::Sender<KnownChannels>,
+    settings: watch::Sender<SealedSettingsByName>,
     checkpoint: watch::Sender<Option<Arc<Frozen>>>,
 }
 
@@ -165,6 +170,7 @@ impl Replica {
             changed: watch::Sender::new(0),
             unlocked: Arc::default(),
             known_channels: watch::Sender::new(None),
+            settings: watch::Sender::new(Arc::default()),
             checkpoint: watch::Sender::new(None),
         })
     }
@@ -214,6 +220,12 @@ impl Replica {
         self.known_channels.subscribe()
     }
 
+    /// The cluster's settings, which can be read without waiting for the lock.
+    #[must_use]
+    pub fn settings(&self) -> watch::Receiver<SealedSettingsByName> {
+        self.settings.subscribe()
+    }
+
     /// The state at the newest checkpoint that this process has applied.
     #[must_use]
     pub fn checkpoint(&self) -> watch::Receiver<Option<Arc<Frozen>>> {
@@ -251,6 +263,9 @@ impl Replica {
         self.metrics.evicted_keys.set(data.seen.evicted());
         self.metrics.evicted_movements.set(data.recorded_movements.evicted());
         self.publish_channels(data.seeded, data.channels.keys(), &data.removed_channels);
+        if **self.settings.borrow() != data.settings {
+            self.settings.send_replace(Arc::new(data.settings.clone()));
+        }
         self.changed.send_replace(self.index);
     }
 

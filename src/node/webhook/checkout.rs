@@ -31,9 +31,13 @@ const PROPOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The secrets that a channel's checkout may sign with, the current one first.
 #[must_use]
-pub fn secrets(channel: &ChannelConfig) -> Vec<String> {
+pub fn secrets(data: &Data, channel: &ChannelConfig) -> Vec<String> {
+    let label = match data.pairing_revoked_at(&channel.name) {
+        Some(at) => format!("{} {at}", channel.name),
+        None => channel.name.clone(),
+    };
     let own = channel.secrets.iter();
-    own.filter_map(|secret| channels::checkout::secret(&channel.name, secret.expose())).collect()
+    own.filter_map(|secret| channels::checkout::secret(&label, secret.expose())).collect()
 }
 
 /// The addresses of a channel's checkout at all nodes, that of its webhooks first.
@@ -84,7 +88,9 @@ impl WebhookServer {
             ));
         }
         let complete = self.body(&head, body).await?;
-        let scheme = Scheme::standard_webhooks(&secrets(channel)).map_err(|_| BadSignature);
+        self.lull.wait().await;
+        let accepted = self.cluster.read_state(|state| secrets(state.data(), channel));
+        let scheme = Scheme::standard_webhooks(&accepted).map_err(|_| BadSignature);
         let verdict = scheme
             .and_then(|scheme| signature::verify(&scheme, &signed(&head, &complete.bytes), None));
         let Ok(SignatureVerdict::Genuine(verified)) = verdict else {

@@ -34,7 +34,7 @@ use crate::messages::Sequences;
 use crate::notices::Notice;
 use crate::notices::attention::Attention;
 use crate::order::{Order, OrderId};
-use crate::people::People;
+use crate::people::{CredentialRecords, People};
 use crate::queue::Queue;
 use crate::skus::Barcodes;
 use crate::stock::Stock;
@@ -168,6 +168,9 @@ pub struct Data {
     /// The numbers of the last messages about levels and orders.
     #[serde(with = "formats::since_5")]
     pub sequences: Sequences,
+    /// The creators and last uses of sessions, tokens, invitations and pairing codes.
+    #[serde(with = "formats::since_5")]
+    pub credentials: CredentialRecords,
 }
 
 impl Data {
@@ -316,15 +319,7 @@ impl Data {
         if !self.location_kinds.is_empty() {
             visitor.part("location kinds", &self.location_kinds);
         }
-        if self.people != People::default() {
-            visitor.part("people", &self.people);
-        }
-        if !self.settings.is_empty() {
-            visitor.part("settings", &self.settings);
-        }
-        if self.trust != ClusterTrust::default() {
-            visitor.part("trust", &self.trust);
-        }
+        self.visit_access(visitor);
         if self.identity != ClusterIdentity::default() {
             visitor.part("identity", &self.identity);
         }
@@ -333,6 +328,22 @@ impl Data {
         }
         if self.audits != Audits::default() {
             visitor.part("audits", &self.audits);
+        }
+    }
+
+    /// Passes the parts about people, secrets and keys, unless they are empty.
+    fn visit_access(&self, visitor: &mut impl Visitor) {
+        if self.people != People::default() {
+            visitor.part("people", &self.people);
+        }
+        if !self.credentials.is_empty() {
+            visitor.part("credentials", &self.credentials);
+        }
+        if !self.settings.is_empty() {
+            visitor.part("settings", &self.settings);
+        }
+        if self.trust != ClusterTrust::default() {
+            visitor.part("trust", &self.trust);
         }
     }
 }

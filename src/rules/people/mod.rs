@@ -4,6 +4,7 @@
 //! A setting is `Sealed`: encrypted, so that only nodes can read it. API tokens are the settings
 //! whose names begin with `token.`.
 
+mod access;
 mod owned;
 
 use alloc::string::String;
@@ -13,6 +14,9 @@ use crate::command::reply::{RequestOutcome, RequestRejection};
 use crate::limits::STORED_SETTINGS_MAX;
 use crate::machine::{Engine, Work};
 
+pub use stored::access::{
+    AccessRequest, CredentialId, CredentialRecord, CredentialRecords, FileToken,
+};
 pub use stored::people::{
     OneTimeCode, People, PeopleRejection, PeopleRequest, Person, PersonRole, Proof, SecondFactor,
     SignIn, Ticket, login,
@@ -21,14 +25,32 @@ pub use stored::people::{
 impl Engine {
     /// Applies a request about people, on behalf of the command's token.
     pub fn change_people(&mut self, work: &Work, request: PeopleRequest) -> RequestOutcome {
+        if let PeopleRequest::InviteAgain(name, _) = &request
+            && !self.before_0_5()
+        {
+            self.end_login(name);
+        }
+        let changer = self.password_changer(&request);
         match self.data.change_people(work.stamp.now, work.token.clone(), request) {
-            Ok(()) => RequestOutcome::Changed(Ok(())),
+            Ok(()) => {
+                if let Some(name) = changer
+                    && !self.before_0_5()
+                {
+                    self.data.end_invitations_by(&name);
+                }
+                RequestOutcome::Changed(Ok(()))
+            }
             Err(reason) => RequestOutcome::Refused(RequestRejection::People(reason)),
         }
     }
 
     /// Stores or removes a setting. A token that is replaced or removed loses its invitations.
-    pub fn put_setting(&mut self, name: String, value: Option<Sealed>) -> RequestOutcome {
+    pub fn put_setting(
+        &mut self,
+        work: &Work,
+        name: String,
+        value: Option<Sealed>,
+    ) -> RequestOutcome {
         if self.data.settings_mut().remove(&name).is_some()
             && let Some(token) = name.strip_prefix("token.")
         {
@@ -38,6 +60,11 @@ impl Engine {
             return RequestOutcome::Refused(RequestRejection::Invalid(
                 "there are too many settings".into(),
             ));
+        }
+        if let Some(token) = name.strip_prefix("token.")
+            && !self.before_0_5()
+        {
+            self.record_stored_token(work, token, value.is_none());
         }
         self.data.settings_mut().extend(value.map(|value| (name, value)));
         RequestOutcome::Changed(Ok(()))

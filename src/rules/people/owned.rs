@@ -7,9 +7,10 @@ use alloc::vec::Vec;
 use crate::Millis;
 use crate::channel::connections::Sealed;
 use crate::machine::ownership::{GuardedData, owns};
-use crate::people::{People, PeopleRejection, PeopleRequest};
+use crate::people::{CredentialRecords, People, PeopleRejection, PeopleRequest};
 
 owns! {
+    credentials_mut => credentials: CredentialRecords,
     people_mut => people: People,
     settings_mut => settings: BTreeMap<String, Sealed>,
 }

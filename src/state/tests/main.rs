@@ -1,6 +1,7 @@
 //! The tests of the state, as one program. Each module begins with the promise that it checks.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
+mod access;
 mod actions;
 mod alarms;
 mod audits;

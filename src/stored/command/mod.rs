@@ -351,6 +351,12 @@ pub enum ApiRequest {
     /// A request that is kept as a change, together with others that have the same key.
     #[serde(rename = "since 5: Action")]
     Action(Key, crate::changes::actions::ActionRequest),
+    /// Records or revokes credentials.
+    #[serde(rename = "since 5: Access")]
+    Access(crate::access::AccessRequest),
+    /// A person ends the hold of a checkout.
+    #[serde(rename = "since 5: ReleaseCheckout")]
+    ReleaseCheckout(crate::order::OrderId),
     /// Opens, fills or cancels a stocktake.
     #[serde(rename = "since 5: Stocktake")]
     Stocktake(crate::changes::stocktakes::StocktakeRequest),

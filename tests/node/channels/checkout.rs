@@ -183,6 +183,33 @@ async fn only_the_paired_shop_holds_units() {
     );
 }
 
+// A leaked code would keep goods off sale for a month.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_person_revokes_a_pairing_and_releases_its_holds() {
+    let options = [ShopKind::WooCommerce, ShopKind::Generic].map(|kind| shop(kind, &["MUG"]));
+    let seller = Seller::open(options.into(), "").await;
+    seller.book("receipt", &["MUG"], 2).await;
+    shows(&seller.shops[1], &[("MUG", 2)]).await;
+    let node = seller.node();
+    let leaked = PairedCheckout::pair(node, "woocommerce").await.unwrap();
+    for order in ["7", "8"] {
+        leaked.ask(node, &hold(&seller.shops[0], order, "MUG")).await.unwrap();
+    }
+    shows(&seller.shops[1], &[("MUG", 0)]).await;
+    run(node, &["access", "revoke", "pairing.woocommerce"]).await.unwrap();
+    assert!(!run(node, &["access", "list"]).await.unwrap().contains("pairing"));
+    let renewed = PairedCheckout::pair(node, "woocommerce").await.unwrap();
+    renewed.ask(node, &status(0)).await.unwrap();
+    assert_eq!(leaked.send(node, &status(0)).await.unwrap().status, 401);
+
+    assert_eq!(node.list("/v1/checkout-holds", 1).await.len(), 2);
+    assert!(run(node, &["order", "holds"]).await.unwrap().contains("MUG"));
+    let release = ["order", "release", "woocommerce", "7"];
+    run(node, &release).await.unwrap();
+    assert!(run(node, &release).await.unwrap_err().contains("no checkout holds"));
+    shows(&seller.shops[1], &[("MUG", 1)]).await;
+}
+
 // Without polls, only the report can prove an edit. A repeat must not count, but a number that a restored log reuses must.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reported_write_reaches_the_other_shop_once() {

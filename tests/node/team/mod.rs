@@ -1,5 +1,6 @@
 //! People, the cluster's settings, and everyday stock work.
 
+mod access;
 mod documents;
 mod everyday;
 mod people;

@@ -2,17 +2,22 @@
 
 pub(crate) mod plugin;
 
+use axum::Extension;
 use axum::extract::State;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use connectors::ChannelKind;
 use connectors::kind::CheckoutSupport;
 use serde_json::json;
+use state::people::{AccessRequest, CredentialId};
 use state::{Data, Millis};
 
 use crate::http::extract::{Json, Path};
+use crate::imports::run::patiently;
 use crate::{AdminApi, Problem};
 use base::clock::{now_ms, rfc3339};
+use config::ChannelConfig;
+use model::access::TokenDetails;
 use model::checkout::{CheckoutDetails, CheckoutPairing, ProtectionStatus};
 use model::conditions::Condition;
 use node::webhook::checkout;
@@ -70,13 +75,14 @@ pub(crate) async fn get(
 
 /// Reveals the secret and the addresses with which a shop asks before it sells.
 ///
-/// The secret changes only with that of the channel.
+/// The secret changes with that of the channel, and when the pairing is revoked.
 #[utoipa::path(post, path = "/v1/channels/{channel}/checkout/pairing", operation_id = "pair_checkout",
     tag = "channels", params(("channel" = String, Path)),
     responses((status = 200, body = CheckoutPairing), (status = 404, body = Problem),
         (status = 422, description = "Its checkouts cannot be refused, or a secret or an address is missing", body = Problem)))]
 pub(crate) async fn pair(
     State(admin): State<AdminApi>,
+    Extension(asker): Extension<TokenDetails>,
     Path(name): Path<String>,
 ) -> Result<Json<CheckoutPairing>, Problem> {
     let wrong = |reason: &str| Problem::unprocessable("rejected", reason);
@@ -86,17 +92,28 @@ pub(crate) async fn pair(
         ));
     }
     let channel = admin.config.channel(&name);
-    let (channel, secret) = channel
-        .and_then(|channel| Some((channel, checkout::secrets(channel).into_iter().next()?)))
-        .ok_or_else(|| {
-            wrong("this node has no shared secret of the channel: add one to its secrets in the config file")
-        })?;
+    let secret = |channel: &ChannelConfig| {
+        let all = checkout::secrets(admin.read().state().data(), channel);
+        all.into_iter().next()
+    };
+    let no_secret = || {
+        wrong(
+            "this node has no shared secret of the channel: add one to its secrets in the config file",
+        )
+    };
+    let channel = channel.filter(|channel| secret(channel).is_some()).ok_or_else(no_secret)?;
     let urls = checkout::urls(&admin.config, admin.read().state().data(), channel);
     if urls.is_empty() {
         return Err(wrong(
             "no public address is known: set the channel's webhook_url, or listen.public_urls",
         ));
     }
+    if !admin.read().state().before_0_5() {
+        let created = AccessRequest::Created(CredentialId::Pairing(name.clone()), None);
+        patiently(|| crate::access::commit(&admin, Some(&asker.name), created.clone())).await?;
+    }
+    // After that commit, this node knows of each earlier revocation.
+    let secret = secret(channel).ok_or_else(no_secret)?;
     let code =
         STANDARD.encode(json!({ "channel": name, "secret": secret, "urls": urls }).to_string());
     Ok(Json(CheckoutPairing { code, secret, urls }))

@@ -1,5 +1,6 @@
 //! The page `orders`: the list, and one order.
 
+mod holds;
 mod way;
 
 use askama::Template;
@@ -21,6 +22,8 @@ use model::{Named as _, OpenEnum};
 pub(super) const ROUTES: &[Route] = routes![
     page "orders" => list,
     page "orders/order" => order,
+    page "orders/holds" => holds::page,
+    action "orders/release" => holds::release,
     action "orders/close" => close,
     action "orders/return" => take_return,
 ];

@@ -11,6 +11,8 @@
 mod cart;
 mod protection;
 
+use alloc::string::String;
+
 use super::held::ChannelHold;
 use crate::collections::buckets::hash_of;
 use crate::limits::{
@@ -30,6 +32,13 @@ pub use types::checkout::{
 const CLEANUP_MS: Millis = MINUTE_MS;
 
 impl Data {
+    /// The hold of an unpaid order that began in a checkout.
+    #[must_use]
+    pub fn checkout_hold(&self, order: &OrderId) -> Option<&ChannelHold> {
+        self.checkouts.get(order)?;
+        self.held.get(order).filter(|hold| hold.until != Millis::MAX)
+    }
+
     /// Returns true if a checkout's verdict takes precedence over this version of an unpaid order.
     pub(crate) fn checkout_overrules(&self, order: &OrderId, version: Millis) -> bool {
         self.checkouts.get(order).is_some_and(|checkout| match checkout.verdict {
@@ -96,6 +105,16 @@ impl Engine {
             self.data.checkouts_mut().insert(order, newest, now + DAY_MS, CHECKOUTS_MAX);
         }
         Reply::Checkout(verdict)
+    }
+
+    /// Ends a checkout's hold for a person. Unlike a shop's release, this is no sign of life from the shop.
+    pub fn release_checkout(&mut self, work: &mut Work, order: &OrderId) -> Result<(), String> {
+        self.data.checkout_hold(order).ok_or("no checkout holds units for this order")?;
+        self.release_hold(work, order);
+        if let Some(checkout) = self.data.checkouts_mut().get_mut(order) {
+            checkout.verdict = CheckoutVerdict::Released;
+        }
+        Ok(())
     }
 
     fn hold_cart(

@@ -1,0 +1,126 @@
+//! `/v1/access`: one list of all sessions, tokens, invitations and pairing codes, and their revocation.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `entries` | collects the list |
+//! | `invitations` | ends an invitation with the config file's token that made it |
+//! | `tokens` | finds the token of a request |
+//! | `uses` | last uses, which are committed in batches |
+
+mod entries;
+pub(crate) mod invitations;
+pub(crate) mod tokens;
+mod uses;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Extension;
+use axum::extract::State;
+use state::command::ApiRequest;
+use state::people::AccessRequest;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use crate::http::access::check_allows_all;
+use crate::http::extract::{Json, Path};
+use crate::http::route::{Route, routes};
+use crate::http::view;
+use crate::{AdminApi, Api, Problem};
+use model::access::TokenDetails;
+use model::cluster::Confirmation;
+use model::credentials::AccessEntry;
+use model::page::ListPage;
+use node::escrow::Requester;
+use node::replica::Shared;
+
+pub(crate) const ROUTES: &[Route] = routes! {
+    Admin: list, revoke;
+};
+
+/// The time between two searches for invitations whose token has ended.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// The time between two commits of a node's last uses.
+const USES_INTERVAL: Duration = Duration::from_secs(5 * 60);
+
+/// The data about credentials that a node keeps in memory.
+pub struct AccessCache {
+    tokens: tokens::StoredTokenCache,
+    pub(crate) uses: uses::RecentUses,
+}
+
+impl AccessCache {
+    /// The cache of a replica.
+    #[must_use]
+    pub fn of(replica: &Shared) -> Arc<Self> {
+        let tokens = tokens::StoredTokenCache::of(replica);
+        Arc::new(Self { tokens, uses: uses::RecentUses::default() })
+    }
+}
+
+/// Commits a request in the name of a person or a token.
+pub(crate) async fn commit(
+    admin: &AdminApi,
+    token: Option<&str>,
+    request: AccessRequest,
+) -> Result<(), Problem> {
+    if admin.read().state().before_0_5() {
+        return Err(Problem::not_begun("this works once all members run release 0.5".into()));
+    }
+    let requester = Requester { idempotency: None, token };
+    Box::pin(admin.submit_as(requester, ApiRequest::Access(request))).await.map(drop)
+}
+
+/// Commits last uses, and ends the invitations of tokens that have left the config file.
+pub async fn upkeep(api: watch::Receiver<Api>) {
+    let mut uses_committed = Instant::now();
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let admin = api.borrow().admin.clone();
+        if !admin.raft.status().reaches_leader() {
+            continue;
+        }
+        let mut outcome = invitations::end_orphans(&admin).await;
+        if uses_committed.elapsed() >= USES_INTERVAL {
+            uses_committed = Instant::now();
+            outcome = outcome.and(uses::commit(&admin).await);
+        }
+        if let Err(problem) = outcome {
+            tracing::debug!(?problem, "the list of access was not updated");
+        }
+    }
+}
+
+/// All sessions, tokens, invitations and pairing codes, without their secrets.
+///
+/// The tokens in the config files of other nodes are not included.
+#[utoipa::path(get, path = "/v1/access", operation_id = "list_access", tag = "people",
+    responses((status = 200, body = ListPage<AccessEntry>)))]
+async fn list(State(admin): State<AdminApi>) -> Json<ListPage<AccessEntry>> {
+    let items = entries::all(&admin).into_iter().map(|(_, entry)| entry).collect();
+    Json(ListPage { items, next: None })
+}
+
+/// Revokes a session, a token, an invitation or a pairing code. The invitations of a session's person or of a token end too.
+///
+/// This needs the scopes `read` and `write` too.
+#[utoipa::path(delete, path = "/v1/access/{id}", operation_id = "revoke_access", tag = "people",
+    params(("id" = String, Path)),
+    responses((status = 200, body = Confirmation), (status = 409, description = "The config file has the token", body = Problem)))]
+async fn revoke(
+    State(admin): State<AdminApi>,
+    Extension(asker): Extension<TokenDetails>,
+    Path(id): Path<String>,
+) -> Result<Json<Confirmation>, Problem> {
+    check_allows_all(&asker)?;
+    admin.barrier().await?;
+    let found = entries::all(&admin).into_iter().find(|(_, entry)| entry.id == id);
+    let (credential, entry) =
+        found.ok_or_else(|| Problem::missing("no access has this id: it may have ended".into()))?;
+    if entry.in_file {
+        let reason = "the config file has this token: remove it there, on each node";
+        return Err(Problem::conflict("set_in_file", reason.into()));
+    }
+    commit(&admin, Some(&asker.name), AccessRequest::Revoke(credential)).await?;
+    Ok(view::DONE)
+}
