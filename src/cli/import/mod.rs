@@ -80,7 +80,7 @@ pub(super) struct Import {
     /// Also accept a scanner's list: no header, and one SKU or barcode per line, with an optional quantity (default 1).
     #[arg(long)]
     list: bool,
-    /// Also import names, barcodes, pictures, costs, reorder points and `discontinued`. Quantities are then optional.
+    /// Also import names, barcodes, pictures, costs, reorder points and `discontinued`. Implied if the file has only these.
     #[arg(long, conflicts_with = "list")]
     details: bool,
     #[command(flatten)]
@@ -302,7 +302,7 @@ impl Sending<'_> {
         })
     }
 
-    async fn run(self, api: &ApiClient) -> Result<(), CommandError> {
+    async fn run(&self, api: &ApiClient) -> Result<(), CommandError> {
         let mut response = self.send(api, self.consent.is_interactive()).await?;
         if response.dry_run && !self.consent.dry_run {
             change::confirm(
@@ -377,6 +377,15 @@ fn print(
     Ok(())
 }
 
+/// Returns true if each column has SKUs or their details. An unknown column may have quantities, and must be reported.
+async fn has_only_details(api: &ApiClient, file: &File, reading: &FileQuery) -> bool {
+    let call = calls::read_layout().query(&[("kind", "skus")]).query(reading);
+    let Ok(layout) = file.send(api, &call).await else { return false };
+    let known = layout.fields.iter().filter(|field| field.heading.is_some()).count();
+    layout.has_header
+        && layout.headings.iter().filter(|heading| !heading.is_empty()).count() == known
+}
+
 pub(super) async fn stock(import: Import) -> Result<(), CommandError> {
     let (target, api) = (&import.target, client(&import.target)?);
     let file = File::read(&import.file).await.map_err(CommandError::Operation)?;
@@ -386,12 +395,19 @@ pub(super) async fn stock(import: Import) -> Result<(), CommandError> {
     }
     let Import { counted_at, skip_bad, list, .. } = import;
     let options = StockImportQuery { counted_at, skip_bad, list };
-    let call = if import.details { calls::import_products() } else { calls::import_stock() };
-    let call = call.query(&import.reading.query());
-    let call = call.query(&import.places.query()).query(&options);
-    Sending { file, call, consent: import.consent, target, wrong: CommandError::Operation }
-        .run(&api)
-        .await
+    let (reading, places) = (import.reading.query(), import.places.query());
+    let [stock, products] = [calls::import_stock(), calls::import_products()]
+        .map(|call| call.query(&reading).query(&places).query(&options));
+    let call = if import.details { products.clone() } else { stock };
+    let sending =
+        Sending { file, call, consent: import.consent, target, wrong: CommandError::Operation };
+    let result = sending.run(&api).await;
+    let may_lack_stock =
+        !import.details && !list && matches!(result, Err(CommandError::Operation(_)));
+    if may_lack_stock && has_only_details(&api, &sending.file, &reading).await {
+        return Sending { call: products, ..sending }.run(&api).await;
+    }
+    result
 }
 
 pub(super) async fn listings(mapping: Mapping) -> Result<(), CommandError> {
