@@ -2,6 +2,7 @@
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
+use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
@@ -38,9 +39,21 @@ pub struct LocationKinds {
     pub reporters: BTreeMap<String, Manager>,
     /// The read-only locations.
     pub mirrors: BTreeMap<String, Mirror>,
+    /// The times at which a new kind added a location to the stock value or removed it, oldest first.
+    #[serde(with = "formats::since_5")]
+    pub revaluations: Vec<(Millis, String)>,
 }
 
 impl LocationKinds {
+    /// Returns true if the units at a location belonged to the stock value at a time.
+    #[must_use]
+    pub fn is_valued(&self, location: &str, time: Millis) -> bool {
+        let kind = self.stated.get(location);
+        let today = !matches!(kind, Some(LocationKind::Supplier | LocationKind::NotForSale));
+        let later = self.revaluations.iter().rev().take_while(|(at, _)| time < *at);
+        later.fold(today, |is_valued, (_, name)| is_valued != (name == location))
+    }
+
     /// Returns true if no location has a stated kind, a reporter or a mirror.
     #[must_use]
     pub fn is_empty(&self) -> bool {

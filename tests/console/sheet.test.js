@@ -46,4 +46,27 @@ test("a sheet sets quantities and costs, and discontinued products stay on sale"
   await press("Resume reordering");
   await sees(page, "1 product no longer discontinued");
   assert.deepEqual((await node.api("GET", "/v1/reorder")).items.map((line) => line.sku), ["SIM-001"]);
+
+  // A count that is entered later belongs to its own day, and a new cost leaves that day alone.
+  const day = new Date(Date.now() - 3 * 86_400_000).toISOString().slice(0, 10);
+  await node.api("POST", "/v1/imports/products", `sku,on_hand,cost,counted_at\nMUG,100,4,${day}T06:00:00Z\n`);
+  const isWorth = async (value) => {
+    await page.goto("overview");
+    await sees(page, "Value at cost");
+    await page.getByLabel("At the end of").fill(day);
+    await sees(page, `Value at cost ${value}`);
+  };
+  await isWorth("400.00");
+  await page.goto("changes");
+  await page.getByLabel("Counted at").fill(`${day}T18:00`);
+  await page.getByLabel("Upload a file").setInputFiles(file("year-end.csv", "SKU,On hand\nMUG,60\n"));
+  await page.getByRole("button", { name: /^Apply/ }).click();
+  await sees(page, "Applied:");
+  await isWorth("240.00");
+  await page.goto("stock/sku?sku=MUG");
+  await page.getByText("Name, barcode, reorder point, cost").click();
+  await page.getByLabel("Unit cost").fill("9");
+  await page.getByLabel("Unit cost").press("Enter");
+  await sees(page, "Unit cost 9.00");
+  await isWorth("240.00");
 });

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use axum::extract::State;
 use state::Id;
-use state::locations::LocationKind;
 
 use crate::http::calendar::Calendar;
 use crate::http::extract::{Json, Query};
@@ -38,6 +37,24 @@ pub(super) fn amount(hundredths: i128) -> String {
     format!("{}.{:02}", hundredths / 100, hundredths % 100)
 }
 
+/// The units that SKUs had before their merge: by today's SKU and location, and by their cost.
+type MergedUnits = BTreeMap<(Id, Id), BTreeMap<i64, i64>>;
+
+/// Moves the units of SKUs that were merged later to rows with their own costs.
+fn split_merged(levels: &mut Vec<ValuedLevel>, merged: &MergedUnits) {
+    let mut parts = Vec::new();
+    for level in &mut *levels {
+        let key = (level.sku.clone(), level.location.clone());
+        for (&cost, &units) in merged.get(&key).into_iter().flatten() {
+            // A count that was dated back may have left fewer units.
+            let ((sku, location), units) = (key.clone(), units.min(level.units));
+            level.units = level.units.saturating_sub(units);
+            parts.push(ValuedLevel { sku, location, units, cost: Some(cost) });
+        }
+    }
+    levels.append(&mut parts);
+}
+
 /// The levels that had units at the requested time, with the costs of that time, in no order.
 pub(super) fn valued_levels(
     Frozen { data, index, .. }: &Frozen,
@@ -46,7 +63,7 @@ pub(super) fn valued_levels(
 ) -> Result<Vec<ValuedLevel>, Problem> {
     let calendar = Calendar::of(query.time_zone.as_deref())?;
     let mut undone: BTreeMap<(Id, Id), i64> = BTreeMap::new();
-    let mut end = u64::MAX;
+    let (mut end, mut merged) = (u64::MAX, MergedUnits::new());
     if let Some(day) = &query.day {
         let day = day.parse().ok().filter(|day| Some(*day) <= calendar.day(now_ms()));
         let wrong =
@@ -68,10 +85,16 @@ pub(super) fn valued_levels(
                 continue;
             }
             // Under today's name, the two sides of a rename cancel each other out.
-            let sku = data.names.renames.since(&movement.sku, index.saturating_sub(1));
-            let sum = undone.entry((sku.into(), movement.location.into())).or_default();
-            *sum =
-                sum.saturating_sub(movement.kind.on_hand_sign().unwrap_or(0) * movement.quantity);
+            let (renames, before) = (&data.names.renames, index.saturating_sub(1));
+            let units = movement.kind.on_hand_sign().unwrap_or(0) * movement.quantity;
+            let key: (Id, Id) =
+                (renames.since(&movement.sku, before).into(), movement.location.into());
+            if let Some(cost) = renames.merged_cost(&movement.sku, before, end) {
+                let sum = merged.entry(key.clone()).or_default().entry(cost).or_default();
+                *sum = sum.saturating_sub(units);
+            }
+            let sum = undone.entry(key).or_default();
+            *sum = sum.saturating_sub(units);
         }
     }
     let mut levels = Vec::new();
@@ -88,13 +111,8 @@ pub(super) fn valued_levels(
         let cost = data.stock.get(&sku).and_then(|stock| stock.cost_at(end));
         ValuedLevel { sku, location, units, cost }
     }));
-    let is_own = |at: &str| {
-        !matches!(
-            data.location_kinds.stated.get(at),
-            Some(LocationKind::Supplier | LocationKind::NotForSale)
-        )
-    };
-    levels.retain(|level| level.units > 0 && is_own(&level.location));
+    split_merged(&mut levels, &merged);
+    levels.retain(|level| level.units > 0 && data.location_kinds.is_valued(&level.location, end));
     Ok(levels)
 }
 

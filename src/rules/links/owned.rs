@@ -1,5 +1,7 @@
 //! The tables that `links` owns, and the changes that other areas may make to them.
 
+use stored::stock::{PastCost, Stock};
+
 use crate::links::catalogue::Catalogues;
 use crate::links::names::{ItemId, Names, Waiter};
 use crate::machine::ownership::{GuardedData, owns};
@@ -58,5 +60,13 @@ impl GuardedData {
         let (names, from) = (self.names_mut(), previous.name.clone());
         names.renames.add(index, previous, into);
         names.merge(&from, into);
+    }
+
+    /// Keeps the costs of a merged SKU, at which its units are valued on earlier days.
+    pub(crate) fn keep_merged_costs(&mut self, index: u64, sku: &Id, stock: &Stock) {
+        let past = stock.past_costs.iter().flat_map(crate::Packed::get);
+        let last =
+            stock.margins.get().unit_cost().map(|amount| PastCost { amount, until: self.now });
+        self.names_mut().renames.keep_costs(sku, index, past.chain(last).collect());
     }
 }

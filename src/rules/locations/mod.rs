@@ -167,7 +167,21 @@ impl Engine {
     ) -> Reply {
         let location = String::from(self.data.location_named(location));
         let was_outdated = self.data.is_outdated_location(&location);
+        let is_valued = |data: &Data| data.location_kinds.is_valued(&location, data.now);
+        let (was_valued, now) = (is_valued(&self.data), self.data.now);
+        // The first kind of a new location also applies to counts that are dated back.
+        let has_past = !self.before_0_5()
+            && self
+                .data
+                .stock
+                .iter()
+                .any(|(_, stock)| stock.levels.get(location.as_str()).is_some());
         let reply = self.state_kind(location.clone(), kind);
+        if has_past && is_valued(&self.data) != was_valued {
+            let all = &mut self.data.location_kinds_mut().revaluations;
+            all.push((now, location.clone()));
+            all.drain(..all.len().saturating_sub(LOCATIONS_MAX));
+        }
         if self.data.is_outdated_location(&location) != was_outdated {
             self.walk(work);
         }

@@ -316,7 +316,7 @@ impl Data {
         if !self.names.spaced().is_empty() {
             visitor.part("spaced", self.names.spaced());
         }
-        if !self.location_kinds.is_empty() {
+        if self.location_kinds != LocationKinds::default() {
             visitor.part("location kinds", &self.location_kinds);
         }
         self.visit_access(visitor);

@@ -163,6 +163,9 @@ impl Engine {
         let earlier = self.data.names.renames.last();
         let previous = PreviousSku { name: from.clone(), newest, sides: plan.sides.clone() };
         self.data.rename_sku(work.stamp.index, previous, into);
+        if !plan.is_rename && !self.before_0_5() {
+            self.data.keep_merged_costs(work.stamp.index, from, source);
+        }
         self.data.merge_receipts(from, into, work.stamp);
         self.follow_owed(from, earlier);
         self.follow_policies(work, into, earlier);

@@ -25,7 +25,8 @@ use crate::ledger::SkuAt;
 use crate::limits::FORMER_NAMES_MAX;
 use crate::order::Order;
 use crate::skus::sides::MergeSide;
-use crate::{Amount, Id};
+use crate::stock::PastCost;
+use crate::{Amount, Id, Millis};
 
 /// All renames and merges.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -46,6 +47,9 @@ struct GivenUpName {
     into: BTreeMap<u64, Id>,
     /// True if a SKU has the name again.
     is_taken: bool,
+    /// The costs that its SKU had, by the log index of each merge.
+    #[serde(with = "formats::since_5")]
+    costs: BTreeMap<u64, Vec<PastCost>>,
 }
 
 /// A name under which the history has movements of a SKU.
@@ -126,6 +130,30 @@ impl Renames {
         previous.extend(earlier.into_iter().chain([from]));
         previous.drain(..previous.len().saturating_sub(FORMER_NAMES_MAX));
         (self.last, self.count) = (index, self.count + 1);
+    }
+
+    /// Keeps the costs of a SKU that was merged into another at a log index.
+    pub fn keep_costs(&mut self, name: &Id, index: u64, costs: Vec<PastCost>) {
+        self.by_name.entry(name.clone()).costs.insert(index, costs);
+    }
+
+    /// The cost at a time of the SKU that had this name right after a log entry, if it was merged into another since.
+    #[must_use]
+    pub fn merged_cost<'a>(
+        &'a self,
+        mut name: &'a str,
+        mut index: u64,
+        time: Millis,
+    ) -> Option<i64> {
+        loop {
+            let given_up = self.by_name.get(name)?;
+            let (at, into) = given_up.into.range(index + 1..).next()?;
+            let mut costs = given_up.costs.get(at).into_iter().flatten();
+            if let Some(cost) = costs.find(|cost| time < cost.until) {
+                return Some(cost.amount);
+            }
+            (name, index) = (into.as_str(), *at);
+        }
     }
 
     /// Passes the renames to a visitor, for the digest of the state.

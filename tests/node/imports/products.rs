@@ -107,4 +107,35 @@ async fn a_past_value_has_the_counts_and_costs_of_its_day() {
     done(node, &["sku", "set", "MUG", "--cost", "5"]);
     let value = node.get(&format!("/v1/report/value?day={}", &time[..10])).await;
     assert_eq!(value["value"], "240.00");
+
+    import(node, &format!("sku,location,on_hand,cost,counted_at\nJUG,van,10,7,{time}\n"));
+    for (method, path, body) in [
+        ("POST", "/v1/skus/JUG/merge", json!({ "into": "MUG" })),
+        ("POST", "/v1/skus/MUG/merge", json!({ "into": "L" })),
+        ("PUT", "/v1/location-kinds/van", json!({ "kind": "not_for_sale" })),
+    ] {
+        node.call(method, path, Some(&body)).await.unwrap();
+        let value = node.get(&format!("/v1/report/value?day={}", &time[..10])).await;
+        assert_eq!(value["value"], "310.00", "{path}");
+    }
+    assert_eq!(node.get("/v1/report/value").await["units"], 75);
+}
+
+// A cost file would be refused, or a count under an unknown heading would seem to be imported.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_of_details_alone_needs_no_option() {
+    let cluster = stocked().await;
+    let node = &cluster.nodes[0];
+    let file = node.dir.join("costs.csv");
+    for (text, code) in
+        [("SKU,Cost\nL,2\n", 0), ("SKU,Cost,Found\nL,3,9\n", 1), ("SKU,Cost,On hand\nL,4,5\n", 0)]
+    {
+        fs::write(&file, text).unwrap();
+        assert_eq!(
+            run(node, &["stock", "import", file.to_str().unwrap()]).code,
+            Some(code),
+            "{text}"
+        );
+        assert_eq!(product(node, "L").await, json!(["Large tee", "2.00", 5]), "{text}");
+    }
 }
