@@ -143,8 +143,12 @@ pub(crate) fn find(data: &Data, id: &str, token: Option<&str>) -> Result<ChangeD
     let changes = data.changes.by_id();
     let by_number = || changes.get_key_value(&id.parse().ok()?);
     let is_idle = |change: &Change| change.header.feed.is_some() && change.header.is_idle;
+    // Scripts for release 0.4 rely on `last` to skip single commands. Actions on documents are receipts, which it includes.
+    let is_single = |change: &Change| {
+        change.header.action.is_some() && change.header.kind != ChangeKind::Receipt
+    };
     let found = if id == "last" {
-        changes.iter().rfind(|(_, change)| !is_idle(change))
+        changes.iter().rfind(|(_, change)| !is_idle(change) && !is_single(change))
     } else if let Some(key) = id.strip_prefix("key:") {
         data.changes.of_action(&actions::hashed(token, key))
     } else {

@@ -33,7 +33,7 @@ pub(crate) enum ChangeCommand {
     /// Shows one change.
     #[command(after_help = "Example:\n  stockraft change show last")]
     Show {
-        /// The id of the change, or `last` for the newest.
+        /// The id of the change, or `last` for the newest that is not a single edit or movement.
         id: String,
         #[command(flatten)]
         target: NodeAddress,
@@ -43,7 +43,7 @@ pub(crate) enum ChangeCommand {
         after_help = "Example:\n  stockraft change undo last\n  stockraft change undo 4711 --yes"
     )]
     Undo {
-        /// The id of the change, or `last` for the newest.
+        /// The id of the change, or `last` for the newest that is not a single edit or movement.
         id: String,
         #[command(flatten)]
         consent: Consent,

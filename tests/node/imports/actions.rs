@@ -18,11 +18,13 @@ async fn commands_and_keyed_requests_are_changes() {
         ("stock count MUG 7", "Counted MUG"),
     ] {
         done(node, &command.split(' ').collect::<Vec<_>>());
-        assert_eq!(node.get("/v1/changes/last").await["name"], name);
+        assert_eq!(node.get("/v1/changes").await["items"][0]["name"], name);
     }
     let receipt = |id: &str| json!({ "movements": [{ "id": id, "kind": "receipt", "sku": "MUG", "quantity": 1 }] });
     assert_eq!(node.post("/v1/movements", &receipt("program")).await.status, 200);
-    done(node, &["change", "undo", "last", "--yes"]);
+    assert_eq!(node.post("/v1/changes/last/undo", &json!({})).await.status, 404);
+    let newest = node.get("/v1/changes").await["items"][0]["id"].to_string();
+    done(node, &["change", "undo", &newest, "--yes"]);
     assert_eq!(node.get("/v1/stock/MUG").await["on_hand"], 21);
 
     let (token, long) = (format!("Bearer {TOKEN}"), "k".repeat(257));

@@ -69,11 +69,10 @@ async fn a_wrong_file_is_previewed_and_undone() {
     shows(store, &[("MUG", 0), ("CUP", 0)]).await;
     assert!(node.get("/v1/notices").await.to_string().contains("large_change"));
 
-    let import = node.get("/v1/changes/last").await["id"].to_string();
     done(node, &["stock", "receive", "MUG", "10"]);
     done(node, &["stock", "count", "CUP", "7"]);
     assert_eq!(run(node, &["change", "undo", "last"]).code, Some(1), "a script must say --yes");
-    let undone = done(node, &["change", "undo", &import, "--yes"]);
+    let undone = done(node, &["change", "undo", "last", "--yes"]);
     assert_eq!(
         undone["change"]["undo"]["reasons"],
         json!(["\"CUP\" at main: it was counted since"])
