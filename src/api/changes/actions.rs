@@ -41,9 +41,19 @@ impl AdminApi {
         let Some(key) = self.action_key(headers)? else {
             return self.change(&Command::Map { sku: sku.into(), settings }).await;
         };
+        self.submit_action(headers, key, ActionRequest::EditSku(sku.into(), Box::new(settings)))
+            .await
+    }
+
+    /// Commits a request of the action with this key.
+    pub(crate) async fn submit_action(
+        &self,
+        headers: &HeaderMap,
+        key: Key,
+        request: ActionRequest,
+    ) -> Result<(), Problem> {
         let sender = Requester { idempotency: None, token: requester(headers, &[])?.token };
-        let edit = ActionRequest::EditSku(sku.into(), Box::new(settings));
-        match self.submit_as(sender, ApiRequest::Action(key, edit)).await?.1 {
+        match self.submit_as(sender, ApiRequest::Action(key, request)).await?.1 {
             RequestOutcome::Changed(Err(reason)) => Err(Problem::unprocessable("rejected", reason)),
             _ => Ok(()),
         }

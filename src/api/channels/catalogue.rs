@@ -1,8 +1,10 @@
 //! `/v1/channels/{channel}/catalogue`: the listings that a channel has, and how they link themselves.
 
 use axum::extract::State;
+use axum::http::HeaderMap;
 use connectors::kind::IdOf;
 use state::Command;
+use state::changes::ActionRequest;
 use state::collections::buckets;
 use state::links::catalogue::{
     CatalogueEntry, CatalogueRequest, EntrySet, Hindrance, LinkMode, LinkState, Presence, Tracking,
@@ -261,15 +263,24 @@ pub(crate) async fn read(
 
 /// Removes the links of listings, all or none. They do not link themselves again.
 #[utoipa::path(post, path = "/v1/channels/{channel}/unlink", operation_id = "unlink_listings",
-    tag = "mapping", params(("channel" = String, Path)), request_body = Unlinks,
+    tag = "mapping", params(("channel" = String, Path),
+        ("Change-Key" = Option<String>, Header, description = "Makes your requests with this key one change")),
+    request_body = Unlinks,
     responses((status = 200, body = CatalogueDetails), (status = 404, body = Problem), (status = 422, body = Problem)))]
 pub(crate) async fn unlink(
     State(admin): State<AdminApi>,
     Path(channel): Path<String>,
+    headers: HeaderMap,
     Json(Unlinks { ids, abandon }): Json<Unlinks>,
 ) -> Result<Json<CatalogueDetails>, Problem> {
     let ids = full_ids(&admin, &channel, &ids)?;
-    request(&admin, &channel, CatalogueRequest::Unlink { ids, abandon }).await
+    let Some(key) = admin.action_key(&headers)? else {
+        return request(&admin, &channel, CatalogueRequest::Unlink { ids, abandon }).await;
+    };
+    admin.check_channel(&channel)?;
+    let action = ActionRequest::Unlink { channel: channel.clone(), ids, abandon };
+    admin.submit_action(&headers, key, action).await?;
+    Ok(Json(details(admin.read().state(), &channel)))
 }
 
 /// The ids of a request as the state has them. One more than it takes is enough to have the request refused.

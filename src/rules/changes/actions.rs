@@ -25,6 +25,9 @@ use crate::{Key, MovementOutcome, Reply};
 /// The most effects that the summary of an action names.
 const NAMED_EFFECTS_MAX: u64 = 5;
 
+/// The verb of an action that creates a SKU.
+const ADDED: &str = "Added";
+
 /// The effect of a request on one SKU or order.
 struct Effect {
     kind: ChangeKind,
@@ -59,8 +62,8 @@ impl Effect {
             NAMED_EFFECTS_MAX => header.summary.push_str("; and more"),
             _ => {}
         }
-        // The kind decides who may undo the change, and edits of SKUs need the wider scope.
-        if header.kind != ChangeKind::Skus {
+        // The kind decides who may undo the change, and edits of SKUs and links need the wider scope.
+        if !matches!(header.kind, ChangeKind::Skus | ChangeKind::Listings) {
             header.kind = self.kind;
         }
         header.rows += 1;
@@ -93,7 +96,7 @@ fn movement_effect(request: &MovementRequest, undo: Option<Vec<UndoRow>>) -> Eff
 fn edit_effect(sku: &str, settings: &SkuSettings, is_new: bool) -> Effect {
     let edit = &settings.edit;
     let verb = match (edit.is_archived, edit.is_discontinued) {
-        _ if is_new => "Added",
+        _ if is_new => ADDED,
         (Some(true), _) => "Archived",
         (Some(false), _) => "Unarchived",
         (None, Some(true)) => "Discontinued",
@@ -130,6 +133,19 @@ impl Engine {
                 self.keep_effects(work, key, effects);
                 return outcomes.map_or_else(RequestOutcome::Refused, RequestOutcome::Movements);
             }
+            ActionRequest::Unlink { channel, ids, abandon } => {
+                let effect = |(sku, row): (String, UndoRow)| {
+                    let summary = format!("{sku}: unlinked in {channel}");
+                    Effect {
+                        kind: ChangeKind::Listings,
+                        ..Effect::new("Unlinked", &sku, summary, Some(alloc::vec![row]))
+                    }
+                };
+                let ended = self.unlink_for_change(work, &channel, ids, abandon);
+                return RequestOutcome::Changed(ended.map(|rows| {
+                    self.keep_effects(work, key, rows.into_iter().map(effect).collect());
+                }));
+            }
             ActionRequest::EditSku(sku, settings) => self.edit_in_action(work, &sku, *settings),
             ActionRequest::MergeSku(request) => self.merge_in_action(work, &request),
             ActionRequest::Return(order, goods) => {
@@ -143,13 +159,16 @@ impl Engine {
     }
 
     /// Adds the effects of one request to the change of its action.
-    fn keep_effects(&mut self, work: &mut Work, key: Key, effects: Vec<Effect>) {
+    fn keep_effects(&mut self, work: &mut Work, key: Key, mut effects: Vec<Effect>) {
         if effects.is_empty() {
             return;
         }
         let is_final = effects.iter().any(|effect| effect.undo.is_none());
         let mut rows = effects.iter().flat_map(|effect| effect.undo.iter().flatten());
         let has_count = rows.any(|row| matches!(row, UndoRow::Count { .. }));
+        if has_count && let [count] = effects.as_mut_slice() {
+            self.absorb_creation(key, count);
+        }
         // A count names its change by the log index, and undo rows have the SKU names of that index.
         let open = self.data.changes.of_action(&key).filter(|(id, change)| {
             change.undo.is_none()
@@ -168,6 +187,19 @@ impl Engine {
             undo.extend(effect.undo.unwrap_or_default());
         }
         changes.keep(id, &undo);
+    }
+
+    /// Lets the count of a SKU replace the change in which the same action has created it. An undo keeps new SKUs anyway.
+    fn absorb_creation(&mut self, key: Key, count: &mut Effect) {
+        let name = ActionName { verb: ADDED.into(), object: count.name.object.clone() };
+        if let Some((&id, change)) = self.data.changes.of_action(&key)
+            && change.header.action.as_ref() == Some(&name)
+            && change.undo.is_none()
+        {
+            count.summary = format!("{}; {}", change.header.summary, count.summary);
+            count.name = name;
+            self.data.changes_mut().forget(id);
+        }
     }
 
     /// Begins the change of an action. A busy token displaces its own actions, not those of others.

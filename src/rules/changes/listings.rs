@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 
 use super::undo::UndoRow;
 use crate::command::ListingSpec;
+use crate::links::catalogue::CatalogueRequest;
 use crate::links::names::{ItemId, NameSource};
 use crate::listing::ListingId;
 use crate::machine::data::Data;
@@ -97,9 +98,43 @@ impl Engine {
         MovementOutcome::Applied
     }
 
+    /// Unlinks listings, and returns the SKU and the undo row of each link that has ended.
+    pub(super) fn unlink_for_change(
+        &mut self,
+        work: &mut Work,
+        channel: &str,
+        ids: Vec<String>,
+        abandon: bool,
+    ) -> Result<Vec<(String, UndoRow)>, String> {
+        let mut skus = BTreeSet::new();
+        for id in &ids {
+            let own = self.entry_named(channel, id).map(|entry| entry.item.spec.id);
+            for name in own.iter().chain([id]) {
+                skus.extend(self.data.mapped_to(channel, name).map(|sku| sku.to_string()));
+            }
+        }
+        let before = self.data.listings_of(channel, &skus);
+        let request = CatalogueRequest::Unlink { ids, abandon };
+        if let Reply::Rejected(reason) = self.catalogue_request(work, channel, request) {
+            return Err(reason);
+        }
+        let after = self.data.listings_of(channel, &skus);
+        let rows = before.into_iter().filter(|listing| !after.contains(listing)).map(|listing| {
+            let sku = listing.sku.clone();
+            let removed = alloc::vec![(listing, None)];
+            (sku, UndoRow::Mapped(Mapped { added: Vec::new(), removed }))
+        });
+        Ok(rows.collect())
+    }
+
     /// A former listing takes its id back first, or the new one would be lowered to 0.
     pub(super) fn undo_mapped(&mut self, work: &mut Work, mapped: Mapped) -> Result<(), String> {
         for (SkuListing { sku, channel, spec }, _) in mapped.removed.into_iter().rev() {
+            let is_gone =
+                self.data.channels.get(&channel).is_none_or(|shop| shop.leaving.is_some());
+            if is_gone && !self.before_0_5() {
+                return Err(alloc::format!("there is no channel {channel:?}"));
+            }
             for (id, spec) in self.assign(&sku, &channel, alloc::vec![spec], false, true)? {
                 self.map_one(work, &id, spec);
             }

@@ -11,7 +11,7 @@ use state::{Command, Reply};
 
 use crate::common::skus::merge;
 use crate::common::{
-    Node, START, ask, counted, definition, image, key, movements, refund, request,
+    Node, START, ask, counted, definition, image, key, map, movements, refund, request,
 };
 
 fn receipt(id: &str, sku: &str, units: i64) -> Command {
@@ -155,4 +155,33 @@ fn a_busy_token_displaces_only_its_own_actions() {
         node.apply(Command::Request { idempotency: None, request, token: Some("cron".into()) });
     }
     assert_eq!((names(&node)[0], names(&node).len()), ("Counted MUG", ACTIONS_PER_TOKEN_MAX + 1));
+}
+
+// One form would make two entries.
+#[test]
+fn a_new_product_and_its_count_are_one_change() {
+    let mut node = ledger();
+    node.apply(ask(edit("form", "JUG", SkuSettings::default())));
+    let change = act(&mut node, "form", counted("JUG", 7));
+    assert_eq!((names(&node), on_hand(&node, "JUG", "main")), (vec!["Added JUG"], 7));
+    undo(&mut node, change);
+    assert_eq!(on_hand(&node, "JUG", "main"), 0);
+}
+
+// Nobody could see who has stopped the updates of a listing.
+#[test]
+fn an_unlink_is_listed_and_undone() {
+    let mut node = ledger();
+    node.apply(map("MUG", &["shop"]));
+    let is_linked = |node: &Node| node.state.data().listing("shop", "MUG").is_some();
+    let unlink = ActionRequest::Unlink {
+        channel: "shop".into(),
+        ids: vec!["shop/MUG".into()],
+        abandon: true,
+    };
+    node.apply(ask(ApiRequest::Action(key("form"), unlink)));
+    let change = node.index;
+    assert_eq!((names(&node), is_linked(&node)), (vec!["Unlinked MUG"], false));
+    undo(&mut node, change);
+    assert!(is_linked(&node));
 }

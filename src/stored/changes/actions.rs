@@ -23,6 +23,7 @@ pub enum ActionRequest {
     MergeSku(SkuMerge),
     Return(OrderId, ReturnedGoods),
     CloseOrder(CloseOrder),
+    Unlink { channel: String, ids: Vec<String>, abandon: bool },
 }
 
 impl ApiRequest {
