@@ -25,7 +25,7 @@ pub(crate) struct StocktakeArgs {
 
 #[derive(Subcommand)]
 enum StocktakeCommand {
-    /// Lists the stocktakes of the last 90 days, newest first.
+    /// Lists the open and recent stocktakes, newest first.
     #[command(after_help = "Example:\n  stockraft stocktake list")]
     List,
     /// Shows the progress, with the uncounted SKUs, the counts or the differences.

@@ -327,13 +327,13 @@ impl Changes {
     /// Removes a change with its undo rows.
     pub fn forget(&mut self, id: u64) {
         self.make_final(id);
+        self.detach_stocktake(id);
         self.undoing.remove(&id);
         Arc::make_mut(&mut self.by_id).remove(&id);
     }
 
     /// Forgets the oldest change, if its time is over, and old receipts.
     pub fn expire(&mut self, now: Millis) {
-        self.expire_stocktakes(now);
         if let Some((id, change)) = self.by_id.first_key_value()
             && change.at + CHANGE_KEEP_MS <= now
             && !self.undoing.contains(id)

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::changes::Changes;
 use crate::collections::Visitor;
 use crate::collections::buckets::Buckets;
-use crate::limits::{CHANGE_KEEP_MS, QUANTITY_MAX};
+use crate::limits::QUANTITY_MAX;
 use crate::{Id, Millis};
 
 /// A stocktake. Its id is the log index at which it was opened.
@@ -23,7 +23,7 @@ pub struct Stocktake {
     pub is_selection: bool,
     /// The count of each SKU; `None` while it is uncounted.
     pub lines: Buckets<Id, Option<StocktakeCount>>,
-    /// The log index of its last edit.
+    /// A log index that grows with each edit.
     pub revision: u64,
     pub is_cancelled: bool,
     /// The change that applies it.
@@ -148,17 +148,22 @@ impl Changes {
         }
     }
 
-    /// Forgets the oldest stocktake, if its time is over.
-    pub(super) fn expire_stocktakes(&mut self, now: Millis) {
-        let oldest = self.stocktakes.values().next();
-        if oldest.is_some_and(|oldest| now.saturating_sub(oldest.opened_at) >= CHANGE_KEEP_MS) {
-            Arc::make_mut(&mut self.stocktakes).pop_first();
+    /// Keeps a stocktake open when its undone change is forgotten.
+    pub(super) fn detach_stocktake(&mut self, change: u64) {
+        let reopened = self.stocktakes.iter().find_map(|(id, stocktake)| {
+            (stocktake.change == Some(change) && self.stage_of(stocktake) == StocktakeStage::Open)
+                .then_some(*id)
+        });
+        if let Some(id) = reopened
+            && let Some(stocktake) = Arc::make_mut(&mut self.stocktakes).get_mut(&id)
+        {
+            (stocktake.change, stocktake.revision) = (None, stocktake.revision.max(change) + 1);
         }
     }
 
     pub(super) fn visit_stocktakes(&self, visitor: &mut impl Visitor) {
         for (id, stocktake) in &*self.stocktakes {
-            // Each write sets one of the two to its log index.
+            // Each write raises the greater of the two.
             let written = stocktake.revision.max(stocktake.change.unwrap_or(0));
             visitor.bucket("stocktakes", u128::from(*id), written, stocktake);
         }

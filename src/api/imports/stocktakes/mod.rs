@@ -37,7 +37,7 @@ fn invalid(reason: impl Into<String>) -> Problem {
 }
 
 fn find(data: &Data, id: u64) -> Result<&Stocktake, Problem> {
-    let missing = || Problem::missing(format!("there is no stocktake {id} of the last 90 days"));
+    let missing = || Problem::missing(format!("there is no stocktake {id}"));
     data.changes.stocktakes.get(&id).ok_or_else(missing)
 }
 
@@ -67,7 +67,7 @@ async fn submit(
     }
 }
 
-/// The stocktakes of the last 90 days, newest first.
+/// The open and recent stocktakes, newest first.
 #[utoipa::path(get, path = "/v1/stocktakes", operation_id = "list_stocktakes", tag = "changes",
     responses((status = 200, body = ListPage<StocktakeSummary>)))]
 pub(super) async fn list(State(admin): State<AdminApi>) -> Json<ListPage<StocktakeSummary>> {

@@ -5,9 +5,11 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use state::Millis;
 use state::changes::documents::{DocumentVerb, Ending};
+use state::changes::stocktakes::IfCounted;
 use state::ledger::MovementKind;
 use state::limits::LEVEL_COUNTS_MAX;
 
+use super::stocktakes::opening;
 use super::warehouse::{OPENING, SKUS, Warehouse};
 use crate::common::{Node, cases};
 
@@ -41,6 +43,8 @@ enum Event {
     Transfer(Sku, i64),
     /// An order is delivered short, received in full by mistake, and closed after the undo.
     ShortOrder(Sku, i64),
+    /// A stocktake has one shelf twice. It is applied, undone, corrected and applied again.
+    Stocktake(Sku, i64),
     Merge(Sku, Sku),
 }
 
@@ -61,6 +65,7 @@ fn event() -> impl Strategy<Value = Event> {
         2 => (sku(), few()).prop_map(|(sku, units)| Event::WrongCorrection(sku, units)),
         2 => (sku(), few()).prop_map(|(sku, units)| Event::Transfer(sku, units)),
         1 => (sku(), few()).prop_map(|(sku, units)| Event::ShortOrder(sku, units)),
+        3 => (sku(), many()).prop_map(|(sku, units)| Event::Stocktake(sku, units)),
         2 => select(vec![Event::Merge("MUG", "TWIN"), Event::Merge("TWIN", "MUG")]),
     ]
 }
@@ -157,6 +162,37 @@ impl Story {
         });
     }
 
+    fn stocktake(&mut self, at: Millis, sku: Sku, units: i64, delay: usize) {
+        let name = self.ledger.node.state.data().current_sku(sku).to_owned();
+        if let Err(reason) = self.ledger.ask_stocktake(opening(&[name.as_str()])) {
+            assert!(reason.contains("an open stocktake"), "{reason}");
+            return;
+        }
+        let id = self.ledger.node.index;
+        let save = move |story: &mut Self, shelf: i64, if_counted: IfCounted| {
+            story.ledger.count_shelves(id, at, &[(name.as_str(), shelf)], if_counted).unwrap();
+        };
+        save(self, units, IfCounted::Reject);
+        save(self, 40, IfCounted::Add);
+        let is_applied_early = self.wrong_counts + 1 < LEVEL_COUNTS_MAX;
+        self.wrong_counts += usize::from(is_applied_early);
+        let mistake = is_applied_early.then(|| self.ledger.apply_stocktake(id));
+        self.after(delay, move |story| {
+            if let Some(change) = mistake {
+                story.ledger.undo(change);
+            }
+            // A merge makes its SKUs uncounted.
+            if sku == "CUP" || story.merged_at.is_none_or(|merged| merged < at) {
+                save(story, units - 40, IfCounted::Replace);
+                save(story, 40, IfCounted::Add);
+                if story.ledger.count_row(sku, units, Some(at)).is_some() {
+                    story.truths.push((at, Truth::Counted(sku, units)));
+                }
+            }
+            story.ledger.apply_stocktake(id);
+        });
+    }
+
     fn happens(&mut self, event: Event, delay: usize) {
         let at = self.ledger.moment();
         let reference = at.to_string();
@@ -216,6 +252,7 @@ impl Story {
             }
             Event::Transfer(sku, units) => self.transfer(at, sku, units, delay),
             Event::ShortOrder(sku, units) => self.short_order(at, sku, units, delay),
+            Event::Stocktake(sku, units) => self.stocktake(at, sku, units, delay),
             Event::Merge(from, into) if self.merged_at.is_none() => {
                 self.merged_at = Some(at);
                 self.truths.push((at, Truth::Merged));

@@ -9,8 +9,9 @@ use state::changes::stocktakes::{
 use state::changes::{ChangeHeader, ChangeRows, ChangeStep};
 use state::command::reply::RequestOutcome;
 use state::command::{ApiRequest, Command};
+use state::limits::CHANGE_KEEP_MS;
 use state::skus::SkuMerge;
-use state::{Reply, State};
+use state::{Millis, Reply, State};
 
 use super::warehouse::{OPENING, SKUS, Warehouse};
 use crate::common::{self, Node, cases};
@@ -21,10 +22,58 @@ struct Team {
     id: u64,
 }
 
-fn opening(skus: &[&str]) -> StocktakeRequest {
+pub(super) fn opening(skus: &[&str]) -> StocktakeRequest {
     StocktakeRequest::Open {
         location: "main".into(),
         skus: skus.iter().copied().map(String::from).collect(),
+    }
+}
+
+impl Warehouse {
+    pub(super) fn ask_stocktake(&mut self, request: StocktakeRequest) -> Result<(), String> {
+        match self.apply(common::ask(ApiRequest::Stocktake(request))) {
+            Reply::Answered { answer: RequestOutcome::Changed(result), .. } => result,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    pub(super) fn count_shelves(
+        &mut self,
+        id: u64,
+        at: Millis,
+        rows: &[(&str, i64)],
+        if_counted: IfCounted,
+    ) -> Result<(), String> {
+        let shelves = rows.iter().map(|&(sku, units)| ShelfCount {
+            sku: sku.into(),
+            units,
+            at: Some(at),
+            if_counted,
+        });
+        self.ask_stocktake(StocktakeRequest::Count { stocktake: id, shelves: shelves.collect() })
+    }
+
+    fn stocktake(&self, id: u64) -> &Stocktake {
+        &self.node.state.data().changes.stocktakes[&id]
+    }
+
+    /// The command that begins the change of the present counts.
+    fn approval(&self, id: u64) -> Command {
+        let approval =
+            StocktakeApproval { stocktake: id, revision: self.stocktake(id).revision, value: 0 };
+        let header = ChangeHeader { rows: 1, ..ChangeHeader::default() };
+        Command::Change { step: ChangeStep::ApplyStocktake(approval, header), token: None }
+    }
+
+    /// Applies the counts as a node does, and returns the change.
+    pub(super) fn apply_stocktake(&mut self, id: u64) -> u64 {
+        let Reply::Begun { change } = self.apply(self.approval(id)) else { panic!("not begun") };
+        let counts = self.stocktake(id).counts();
+        let rows = counts.filter_map(|(sku, sum)| self.count_row(sku, sum.units, Some(sum.at)));
+        let step =
+            ChangeStep::Piece { change, through: 1, rows: ChangeRows::Levels(rows.collect()) };
+        self.apply(Command::Change { step, token: None });
+        change
     }
 }
 
@@ -37,21 +86,16 @@ impl Team {
     }
 
     fn ask(&mut self, request: StocktakeRequest) -> Result<(), String> {
-        match self.ledger.apply(common::ask(ApiRequest::Stocktake(request))) {
-            Reply::Answered { answer: RequestOutcome::Changed(result), .. } => result,
-            other => panic!("{other:?}"),
-        }
+        self.ledger.ask_stocktake(request)
     }
 
     fn count(&mut self, rows: &[(&str, i64)], if_counted: IfCounted) -> Result<(), String> {
-        let at = Some(self.ledger.moment());
-        let shelves =
-            rows.iter().map(|&(sku, units)| ShelfCount { sku: sku.into(), units, at, if_counted });
-        self.ask(StocktakeRequest::Count { stocktake: self.id, shelves: shelves.collect() })
+        let at = self.ledger.moment();
+        self.ledger.count_shelves(self.id, at, rows, if_counted)
     }
 
     fn stocktake(&self) -> &Stocktake {
-        &self.ledger.node.state.data().changes.stocktakes[&self.id]
+        self.ledger.stocktake(self.id)
     }
 
     fn units(&self, sku: &str) -> Option<i64> {
@@ -62,25 +106,12 @@ impl Team {
         self.ledger.node.state.data().changes.stage_of(self.stocktake())
     }
 
-    /// The command that begins the change of the present counts.
     fn approval(&self) -> Command {
-        let approval =
-            StocktakeApproval { stocktake: self.id, revision: self.stocktake().revision, value: 0 };
-        let header = ChangeHeader { rows: 1, ..ChangeHeader::default() };
-        Command::Change { step: ChangeStep::ApplyStocktake(approval, header), token: None }
+        self.ledger.approval(self.id)
     }
 
-    /// Applies the counts as a node does, and returns the change.
     fn apply(&mut self) -> u64 {
-        let approval = self.approval();
-        let Reply::Begun { change } = self.ledger.apply(approval) else { panic!("not begun") };
-        let counts = self.stocktake().counts();
-        let rows =
-            counts.filter_map(|(sku, sum)| self.ledger.count_row(sku, sum.units, Some(sum.at)));
-        let step =
-            ChangeStep::Piece { change, through: 1, rows: ChangeRows::Levels(rows.collect()) };
-        self.ledger.apply(Command::Change { step, token: None });
-        change
+        self.ledger.apply_stocktake(self.id)
     }
 
     fn on_hand(&self) -> [i64; 3] {
@@ -134,6 +165,19 @@ fn a_stocktake_is_applied_once_and_as_reviewed() {
     assert!(team.count(&[("CUP", 1)], Reject).is_err());
     assert_eq!([team.apply(), team.apply()], [interrupted; 2]);
     assert_eq!((team.stage(), team.on_hand()), (StocktakeStage::Applied, [100, OPENING, OPENING]));
+}
+
+// The team's counts would vanish, or be shown as applied.
+#[test]
+fn an_open_stocktake_outlasts_its_undone_change() {
+    let mut team = Team::open(&[]);
+    team.count(&[("MUG", 60)], Reject).unwrap();
+    let change = team.apply();
+    team.ledger.undo(change);
+    team.ledger.node.now += CHANGE_KEEP_MS;
+    team.ledger.apply(Command::Tick);
+    assert!(team.ledger.node.state.data().changes.by_id().is_empty());
+    assert_eq!((team.stage(), team.units("MUG")), (StocktakeStage::Open, Some(60)));
 }
 
 // The count of one side would replace the stock of both.
@@ -217,7 +261,7 @@ fn check_story(events: Vec<(Event, usize, i64)>) {
                 team.ledger.undo(change);
             }
             Event::Restart => {
-                team.ledger.node.state = State::new(team.ledger.node.state.data().clone())
+                team.ledger.node.state = State::new(team.ledger.node.state.data().clone());
             }
         }
     }
