@@ -15,6 +15,10 @@
 //!
 //! sled also takes a damaged record for the end of its file, and drops all later ones without an error. So a database counts
 //! its syncs, and a [`Mark`] repeats that number. The module `damage` handles a database that fails this check.
+//!
+//! sled's cache does not keep to its capacity. Each of its 256 shards evicts pages only at every 64th access, and a scan accesses
+//! each page once. So a scan would leave up to 16,384 pages in memory, which is years of history. Reads and writes therefore
+//! *touch* their pages: they repeat a lookup in proportion to their bytes. A shard always keeps its newest page, however large.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -36,6 +40,10 @@ pub use damage::record_panic;
 pub use mark::Mark;
 
 const CACHE_BYTES: u64 = 32 * 1024 * 1024;
+/// The bytes that are read or written for each touch. At this rate, the pages that await eviction take at most `CACHE_BYTES` more.
+const BYTES_PER_TOUCH: usize = 2048;
+/// The read of a single value loads its whole page, which has at least this many records.
+const PAGE_RECORDS_MIN: usize = 4;
 /// The name of the tree that counts the syncs, and its only key. Earlier releases ignore it.
 const SYNCS: &[u8] = b"syncs";
 const CLOSING_WAIT: Duration = Duration::from_millis(5);
@@ -303,11 +311,13 @@ impl Db {
                 continue;
             }
             for (row, chunk) in rows {
+                let chunk_bytes = chunk.as_deref().map_or(0, <[u8]>::len);
                 let written = match chunk {
-                    Some(chunk) => tree.insert(row, chunk),
-                    None => tree.remove(row),
+                    Some(chunk) => tree.insert(&row, chunk),
+                    None => tree.remove(&row),
                 };
                 written.map_err(&failed)?;
+                self.touch(&row, chunk_bytes);
             }
         }
         self.0.written.fetch_add(wide(bytes), Ordering::Release);
@@ -357,7 +367,8 @@ impl Db {
     /// Reads the whole value under `key`, and checks its chunk count and its checksum.
     pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, DbError> {
         let rows = self.0.tree.range(chunk::row(key, 0)..=chunk::row(key, u32::MAX));
-        self.entries(rows).next().transpose().map(|entry| entry.map(|(_, value)| value))
+        let mut entries = DbEntries { next_weight: PAGE_RECORDS_MIN, ..self.entries(rows) };
+        entries.next().transpose().map(|entry| entry.map(|(_, value)| value))
     }
 
     /// Iterates over whole values in ascending order of their keys, from `from` inclusive to `to` exclusive.
@@ -407,13 +418,25 @@ impl Db {
 
     fn apply(&self, rows: Vec<Row>) -> Result<(), DbError> {
         let mut batch = sled::Batch::default();
-        for (row, chunk) in rows {
+        for (row, chunk) in rows.iter().cloned() {
             match chunk {
                 Some(chunk) => batch.insert(row, chunk),
                 None => batch.remove(row),
             }
         }
-        self.0.tree.apply_batch(batch).map_err(self.failed("cannot write to"))
+        self.0.tree.apply_batch(batch).map_err(self.failed("cannot write to"))?;
+        for (row, chunk) in rows {
+            self.touch(&row, chunk.as_deref().map_or(0, <[u8]>::len));
+        }
+        Ok(())
+    }
+
+    /// Makes sled's cache evict old pages after `bytes` were read or written at `row`.
+    fn touch(&self, row: &[u8], bytes: usize) {
+        for _ in 0..bytes / BYTES_PER_TOUCH {
+            // The caller's own access has succeeded, and the next one reports new damage.
+            let _ = self.0.tree.contains_key(row);
+        }
     }
 
     fn put(&self, rows: &mut Vec<Row>, key: &[u8], value: &[u8]) -> Result<u32, DbError> {
@@ -449,7 +472,7 @@ impl Db {
     }
 
     fn entries(&self, rows: sled::Iter) -> DbEntries {
-        DbEntries { db: self.clone(), rows, failed: false }
+        DbEntries { db: self.clone(), rows, failed: false, untouched_bytes: 0, next_weight: 1 }
     }
 
     fn sync_dir_if_changed(&self) -> io::Result<()> {
@@ -483,6 +506,10 @@ pub struct DbEntries {
     db: Db,
     rows: sled::Iter,
     failed: bool,
+    /// The bytes that were read since the last touch. `untouched_bytes < BYTES_PER_TOUCH`.
+    untouched_bytes: usize,
+    /// The factor by which the bytes of the next record count for touches.
+    next_weight: usize,
 }
 
 impl DbEntries {
@@ -490,6 +517,9 @@ impl DbEntries {
         let mut complete: Option<(Vec<u8>, chunk::Joiner)> = None;
         for row in self.rows.by_ref() {
             let (row, bytes) = row.map_err(self.db.failed("cannot read"))?;
+            self.untouched_bytes += bytes.len() * std::mem::replace(&mut self.next_weight, 1);
+            self.db.touch(&row, self.untouched_bytes);
+            self.untouched_bytes %= BYTES_PER_TOUCH;
             let Some((key, number)) = chunk::split_row(&row) else {
                 return Err(self.db.corrupt(&row, "is not a key and a chunk number"));
             };

@@ -304,3 +304,47 @@ fn an_unusable_directory_is_told_in_one_line() {
     assert!(matches!(error, DbError::Io { .. }), "{error}");
     assert_eq!(error.to_string().lines().count(), 1);
 }
+
+/// Runs `work`, and returns the bytes that this thread read from files meanwhile.
+fn bytes_read_by(work: impl FnOnce()) -> u64 {
+    let total = || -> u64 {
+        let counters = std::fs::read_to_string("/proc/thread-self/io").unwrap();
+        counters.lines().find_map(|line| line.strip_prefix("rchar: ")).unwrap().parse().unwrap()
+    };
+    let before = total();
+    work();
+    total() - before
+}
+
+// sled alone keeps all these pages, so a backup would leave the whole history in memory. Only evicted pages are read from the file again.
+#[test]
+fn writes_scans_and_single_reads_evict_old_pages() {
+    // These make 48 MiB, and the cache has 32 MiB.
+    const RECORDS: u32 = 3_072;
+    const EVICTED_BYTES_MIN: u64 = 3 << 20;
+    let dir = tempfile::tempdir().unwrap();
+    let reopen = || Db::open(dir.path(), RecordSize::Medium).unwrap();
+    let (db, value) = (reopen(), noise(16 << 10));
+    let scan = |db: &Db, end: u32| {
+        assert!(db.range(&[], &end.to_be_bytes()).all(|entry| entry.unwrap().1 == value));
+    };
+    let get_some = |db: &Db| {
+        assert!((0..RECORDS).step_by(8).all(|n| db.get(&n.to_be_bytes()).unwrap().is_some()));
+    };
+    for n in 0..RECORDS {
+        let mut batch = WriteBatch::default();
+        batch.put(&n.to_be_bytes(), &value);
+        db.write_each(batch).unwrap();
+    }
+    db.make_durable().unwrap();
+    let by_writes = bytes_read_by(|| scan(&db, RECORDS / 4));
+    drop(db);
+
+    let read_twice = |read: &dyn Fn(&Db)| {
+        let db = reopen();
+        read(&db);
+        bytes_read_by(|| read(&db))
+    };
+    let evicted = [by_writes, read_twice(&|db: &Db| scan(db, RECORDS)), read_twice(&get_some)];
+    assert!(evicted.iter().all(|bytes| *bytes > EVICTED_BYTES_MIN), "{evicted:?}");
+}
