@@ -226,10 +226,20 @@ impl Replica {
         self.settings.subscribe()
     }
 
-    /// The state at the newest checkpoint that this process has applied.
+    /// The state at the newest checkpoint that this process has applied, until it is taken.
     #[must_use]
     pub fn checkpoint(&self) -> watch::Receiver<Option<Arc<Frozen>>> {
         self.checkpoint.subscribe()
+    }
+
+    /// Takes the state of the newest checkpoint, and wakes no watcher. If it stayed, later writes would make it a second copy of all data.
+    fn take_checkpoint(&self) -> Option<Arc<Frozen>> {
+        let mut taken = None;
+        self.checkpoint.send_if_modified(|frozen| {
+            taken = frozen.take();
+            false
+        });
+        taken
     }
 
     /// The history that belongs to this state.

@@ -31,7 +31,7 @@ pub async fn run(node: u64, cluster: ClusterMember, scrub: Arc<Notify>, stop: Ca
         replica.checkpoint()
     };
     loop {
-        let frozen = checkpoints.borrow_and_update().clone();
+        let frozen = crate::replica::read(&cluster.replica).take_checkpoint();
         if let Some(frozen) = frozen.filter(|frozen| is_new(frozen, node)) {
             tokio::select! {
                 () = report(node, &cluster, frozen) => scrub.notify_one(),

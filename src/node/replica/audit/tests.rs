@@ -103,7 +103,8 @@ fn a_checkpoint_is_of_its_own_index() {
     replica.apply(&entries).unwrap();
     let replica = RwLock::new(replica);
     let replica = replica.read().unwrap();
-    let frozen = replica.checkpoint().borrow().clone().unwrap();
+    let frozen = replica.take_checkpoint().unwrap();
+    assert!(replica.checkpoint().borrow().is_none(), "the old state would stay in memory");
     let report = audit(&frozen, &replica.history());
     assert_eq!((frozen.index, report.movements, report.error), (2, 1, None));
 }
