@@ -23,6 +23,8 @@ pub fn run() -> Result<(), String> {
         // It fails only if the limit is lower already.
         let _ = setrlimit(resource, Rlimit { current: Some(max), maximum: Some(max) });
     }
+    // A small server runs out of memory below that limit. Linux must then kill this process instead of the node.
+    let _ = std::fs::write("/proc/self/oom_score_adj", "1000");
     let mut bytes = Vec::new();
     io::stdin().read_to_end(&mut bytes).map_err(|error| error.to_string())?;
     let mut workbook = open(&bytes)?;

@@ -327,3 +327,16 @@ async fn a_level_is_never_set_over_what_moved_meanwhile() {
         assert!(number(count, "on_hand") % 100_000 >= during, "{during} came during {count}");
     }
 }
+
+// The kernel kills the largest process of a server that is out of memory. That could be the node.
+#[tokio::test]
+async fn the_reader_of_a_workbook_is_killed_first() {
+    let mut command = testkit::stockraft();
+    command.arg("read-workbook").stdin(std::process::Stdio::piped());
+    let mut reader = command.spawn().unwrap();
+    let score = format!("/proc/{}/oom_score_adj", reader.id());
+    let is_first = async || std::fs::read_to_string(&score).unwrap().trim() == "1000";
+    testkit::until_true("the reader has the highest score", is_first).await;
+    reader.kill().unwrap();
+    reader.wait().unwrap();
+}
