@@ -1,6 +1,8 @@
 # `make check` never changes tracked files. Only `fix`, `reference`, `screenshots` and `fuzz-corpus` do.
 CARGO ?= cargo
-BENCH = $(CARGO) bench --locked --profile dist
+# `PROFILE=dev` runs a benchmark with the unoptimised binary of `make test`.
+PROFILE = dist
+BENCH = $(CARGO) bench --locked --profile $(PROFILE)
 # How long each fuzz target runs.
 SECONDS ?= 60
 # The fuzz targets are a workspace of their own; see tests/fuzz/src/lib.rs.
@@ -12,7 +14,7 @@ RUNNER = $(CARGO) build --workspace --locked --bin test-runner && CARGO="$(CARGO
 # The test program of `make test-one`.
 IN ?= state
 
-.PHONY: run package package-typescript test test-all test-one test-long test-fresh test-planted planted-in-nodes planted-in-source test-plugin test-upgrade chaos soak check doc docs reference screenshots lint lint-plugin lint-scripts conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-messages bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
+.PHONY: run package package-typescript test test-all test-one test-long test-fresh test-planted planted-in-nodes planted-in-source test-plugin test-upgrade chaos soak check doc docs reference screenshots lint lint-plugin lint-scripts conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-memory bench-messages bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
 
 run: ## runs a local cluster with simulated shops; Ctrl-C stops it and checks the result
 	$(CARGO) --config .cargo/run.toml run --locked -- demo
@@ -148,6 +150,9 @@ bench-scale: ## capacity and latency with large data sets; SIZE=20000 is a quick
 	$(BENCH) -p stockraft-state --bench queue -- $$((5 * $(SIZE)))
 	$(BENCH) --bench node -- $(SIZE)
 	$(BENCH) --bench queue -- $(SIZE)
+
+bench-memory: ## the memory of a node with a year of orders, its reports and a backup; takes DAYS=30 and CGROUP=directory
+	$(BENCH) --bench node -- year $(DAYS)
 
 bench-catalogue: ## the intake of two catalogues, searches and sorted pages
 	$(BENCH) -p stockraft-state --bench catalogue -- 100000

@@ -7,11 +7,14 @@
 //!
 //! Run it with `make bench-scale`. A number as argument sets how many orders the state has, and how many SKUs in each
 //! of four locations. The state is made by commands through the node's own log, so its history has the real length.
+//! With the argument `year`, it runs the module of that name instead.
 
 #![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 
 #[path = "../src/state/benches/scale/goods.rs"]
 mod goods;
+#[path = "node/year.rs"]
+mod year;
 
 use std::error::Error;
 use std::path::Path;
@@ -20,7 +23,7 @@ use std::time::{Duration, Instant};
 
 use base::clock;
 use base::http::retry_after_ms;
-use cluster::codec;
+use cluster::{Raft, codec};
 use config::Config;
 use goods::{Goods, LOCATIONS, SHOP, listing, sku};
 use marketplace::load::{self, LoadPlan, LoadReport};
@@ -50,11 +53,20 @@ type Fallible<T> = Result<T, Box<dyn Error>>;
 
 fn main() -> Fallible<()> {
     let arguments: Vec<String> = std::env::args().collect();
-    let size = arguments.iter().find_map(|argument| argument.parse().ok()).unwrap_or(SIZE);
+    let is_year = arguments.iter().any(|argument| argument == "year");
+    let size = arguments.iter().find_map(|argument| argument.parse().ok());
+    let size = size.unwrap_or(if is_year { year::DAYS } else { SIZE });
     let runtime = tokio::runtime::Runtime::new()?;
     if let Some(at) = arguments.iter().position(|argument| argument == "--build") {
         let config = Path::new(arguments.get(at + 1).ok_or("--build names no file")?);
-        return runtime.block_on(build(config, Goods { skus: size, is_shipped: false }));
+        if is_year {
+            return year::build(&runtime, config, size);
+        }
+        let goods = Goods { skus: size, is_shipped: false };
+        return runtime.block_on(build(config, async |raft: &Raft| fill(raft, goods).await));
+    }
+    if is_year {
+        return year::run(&runtime, size);
     }
     println!("{size} SKUs in {} locations each, {size} orders, {size} keys", LOCATIONS.len());
     let dir = tempfile::tempdir()?;
@@ -95,12 +107,16 @@ fn main() -> Fallible<()> {
 
 /// A stopped node with so many SKUs and orders.
 fn filled(dir: &Path, size: u64) -> Fallible<Node> {
-    let node = plan(dir, 1);
+    built_by_child(plan(dir, 1), &[&size.to_string()])
+}
+
+/// Runs this program with `--build` and these arguments, to make the data of a stopped node.
+fn built_by_child(node: Node, arguments: &[&str]) -> Fallible<Node> {
     let config = node.dir.join("node.toml");
     write_private(&config, &node.config());
     // Make the state in a process of its own, so that nothing of it remains in the memory of this one.
     let mut builder = Command::new(std::env::current_exe()?);
-    let built = builder.arg("--build").arg(config).arg(size.to_string()).status()?;
+    let built = builder.arg("--build").arg(config).args(arguments).status()?;
     if built.success() { Ok(node) } else { Err("the state was not made".into()) }
 }
 
@@ -116,8 +132,26 @@ async fn cost(node: &Node, skus: u64) -> Fallible<f64> {
     Ok((node.processor_seconds() - before) * 1e6 / f64::from(BURST))
 }
 
-/// Makes the state and writes a snapshot of it.
-async fn build(path: &Path, goods: Goods) -> Fallible<()> {
+/// Receives the goods, and places an order for each SKU.
+async fn fill(raft: &Raft, goods: Goods) -> Fallible<()> {
+    receive(raft, goods).await?;
+    for (sequence, first) in (1..).zip((0..goods.skus).step_by(usize::try_from(SEGMENT)?)) {
+        let orders = SEGMENT.min(goods.skus - first);
+        let segment = goods.segment(sequence, first, orders, clock::now_ms());
+        raft.propose(codec::encode(&segment), PROPOSE).await?;
+    }
+    Ok(())
+}
+
+async fn receive(raft: &Raft, goods: Goods) -> Fallible<()> {
+    for command in goods.receipts() {
+        raft.propose(codec::encode(&command), PROPOSE).await?;
+    }
+    Ok(())
+}
+
+/// Makes the state with `commit`, and writes a snapshot of it.
+async fn build(path: &Path, commit: impl AsyncFnOnce(&Raft) -> Fallible<()>) -> Fallible<()> {
     let began = Instant::now();
     let config = Config::load(path)?;
     // The node runs in this process. `api` only sends requests to it.
@@ -130,14 +164,8 @@ async fn build(path: &Path, goods: Goods) -> Fallible<()> {
         let _ = stopped.changed().await;
     }));
     api.call("POST", "/cluster/init", None).await?;
-    for command in goods.receipts() {
-        raft.propose(codec::encode(&command), PROPOSE).await?;
-    }
-    for (sequence, first) in (1..).zip((0..goods.skus).step_by(usize::try_from(SEGMENT)?)) {
-        let orders = SEGMENT.min(goods.skus - first);
-        let segment = goods.segment(sequence, first, orders, clock::now_ms());
-        raft.propose(codec::encode(&segment), PROPOSE).await?;
-    }
+    answers(&api, "/readyz").await?;
+    commit(&raft).await?;
     raft.snapshot().await?;
     drop(raft);
     stop.send_replace(());
