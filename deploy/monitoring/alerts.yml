@@ -203,7 +203,7 @@ groups:
         annotations: { summary: "{{ $labels.group }} has given up {{ $value }} messages of {{ $labels.topic }}" }
       # The failures in `stockraft attention` that have no rule of their own.
       - alert: StockraftNeedsAttention
-        expr: max by (kind) (stockraft_attention_items{kind=~"feed_failing|feed_held|unfinished_change|erp_delivery|notification|backorders"}) > 0
+        expr: max by (kind) (stockraft_attention_items{kind=~"feed_failing|feed_held|unfinished_change|erp_delivery|notification|backorders|overdue"}) > 0
         for: 15m
         labels: { severity: warning }
         annotations: { summary: "{{ $value }} items of the kind {{ $labels.kind }} need attention" }

@@ -139,7 +139,7 @@ pub struct AttentionGroup {
     /// `no_majority`, `oversold`, `shop_down`, `credentials`, `not_updated`, `not_booked`, `refused`, `difference`,
     /// `feed_held`, `feed_failing`, `unfinished_change`, `open_order`, `erp_delivery`, `unlinked`, `uncounted`,
     /// `second_writer`, `watching`, `unsold_location`, `shop_warning`, `server`, `setup`, `table`, `backup`,
-    /// `notification`, `topic`, `wrong_quantity`, `uncontrolled`, `mismatch`, `backorders` or `audit`.
+    /// `notification`, `topic`, `wrong_quantity`, `uncontrolled`, `mismatch`, `backorders`, `overdue` or `audit`.
     #[schema(value_type = String)]
     pub kind: OpenEnum<AttentionKind>,
     pub title: String,
@@ -392,7 +392,7 @@ named_enum! {
         Mismatch = "mismatch", Difference = "difference", FeedHeld = "feed_held",
         FeedFailing = "feed_failing", UnfinishedChange = "unfinished_change", OpenOrder = "open_order",
         ErpDelivery = "erp_delivery", Unlinked = "unlinked", Uncounted = "uncounted",
-        Backorders = "backorders",
+        Backorders = "backorders", Overdue = "overdue",
         SecondWriter = "second_writer", Watching = "watching", UnsoldLocation = "unsold_location",
         ShopWarning = "shop_warning", Server = "server", Setup = "setup", Table = "table",
         Backup = "backup", Notification = "notification", Topic = "topic", Audit = "audit",

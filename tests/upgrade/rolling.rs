@@ -52,6 +52,30 @@ async fn three_nodes_are_replaced_one_by_one_under_traffic() {
     assert_bookers(&ledger, if Old.version() == FIRST { before } else { 0 }, after);
 }
 
+// The console's buttons for these actions would fail until the last node is upgraded.
+#[tokio::test(flavor = "multi_thread")]
+async fn goods_are_ordered_and_received_before_the_switch() {
+    // The first version has no purchase orders.
+    if Old.version() == FIRST {
+        return;
+    }
+    let mut fleet = Fleet::found().await;
+    fleet.install(0, New).await;
+    fleet.lead(0).await;
+    let (node, path) = (fleet.node(0), "/v1/documents/actions");
+    let lines = json!([{ "sku": RECEIVED, "quantity": 7 }]);
+    for (action, lines, open) in [("create", lines, 7), ("receive", json!([]), 0)] {
+        let request = json!({ "reference": "PO-1", "action": action, "lines": lines });
+        let response = node.post(path, &request).await;
+        assert_eq!(response.status, 200, "{}", response.text());
+        assert_ne!(node.post(path, &request).await.status, 200);
+        let line = &node.get("/v1/documents/lines?reference=PO-1").await["items"][0];
+        assert_eq!([&line["open"], &line["arrived"]], [open, 7 - open]);
+    }
+    fleet.come_to_rest().await;
+    fleet.verify().await;
+}
+
 /// Asserts that no movement up to the index `before` says who booked it, and that those behind `after` do.
 fn assert_bookers(ledger: &[Value], before: u64, after: u64) {
     let index = |line: &Value| line["index"].as_u64().unwrap();

@@ -1,27 +1,33 @@
-//! Stock that may be wrong: feeds, changes that broke off, and locations without a shop or without their ERP.
+//! Stock that may be wrong: feeds, changes that broke off, overdue goods, and locations without a shop or without their ERP.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use state::Data;
 use state::changes::StockFeed;
 use state::ledger::Level;
+use state::limits::DAY_MS;
 use state::locations::Manager;
 
 use super::findings::Findings;
 use super::items::{named, product};
 use crate::channels::erp::Warehouses;
+use crate::http::calendar::Calendar;
+use crate::stock::documents::is_overdue;
 use crate::{changes, feeds};
 use base::text::counted;
 use model::conditions::Condition;
 
 /// The newest changes among which one that broke off is looked for.
 const CHANGES_MAX: usize = 1_000;
+/// Overdue documents that their item names.
+const OVERDUE_NAMED_MAX: usize = 5;
 
 pub(super) fn list(found: &mut Findings, data: &Data, warehouses: &Warehouses) {
     for (name, stock_feed) in data.changes.feeds() {
         feed(found, name, stock_feed);
     }
     unfinished_changes(found, data);
+    overdue_documents(found, data);
     levels(found, data, warehouses);
     super::doubled::list(found, data);
     let outdated = data.location_kinds.names().filter(|at| data.is_outdated_location(at));
@@ -67,6 +73,22 @@ fn unfinished_changes(found: &mut Findings, data: &Data) {
             found.add(condition.keyed(id).since(change.touched));
         }
     }
+}
+
+/// One item for all documents whose due date has passed in every time zone.
+fn overdue_documents(found: &mut Findings, data: &Data) {
+    let today =
+        Calendar::of(None).ok().and_then(|utc| utc.day(found.now.saturating_sub(DAY_MS / 2)));
+    let all = data.changes.documents.entries().iter();
+    let overdue = all.filter(|(_, document)| is_overdue(document, today));
+    let references: BTreeSet<&str> = overdue.map(|(reference, _)| reference.as_str()).collect();
+    if references.is_empty() {
+        return;
+    }
+    let names: Vec<_> = references.iter().copied().take(OVERDUE_NAMED_MAX).map(named).collect();
+    let more = references.len() - names.len();
+    let more = if more == 0 { String::new() } else { more.to_string() };
+    found.add(Condition::goods_overdue(names.join(", "), more));
 }
 
 /// The available units at one location.

@@ -36,6 +36,7 @@ pub(super) fn group(kind: AttentionKind) -> AttentionGroup {
         AttentionKind::FeedHeld => ("Files that are held", "feed accept|reject FEED"),
         AttentionKind::FeedFailing => ("Feeds that fail", "feed list"),
         AttentionKind::UnfinishedChange => ("Interrupted changes", "change undo ID"),
+        AttentionKind::Overdue => ("Overdue purchase orders and transfers", "stock document list --overdue"),
         AttentionKind::OpenOrder => ("Orders that stay open", "order close CHANNEL ORDER"),
         AttentionKind::ErpDelivery => ("Orders to finish in a shop or the ERP", "order list --waiting"),
         AttentionKind::Unlinked => ("Listings without a link", "channel listings CHANNEL --unlinked"),

@@ -88,7 +88,7 @@ struct SharedList {
     until: Instant,
 }
 
-/// Reports this node's faults and keeps its caches warm, and audits the ledger and sends messages while it leads, until `stop`.
+/// Reports this node's faults and keeps its caches warm, and audits the ledger, classifies old references and sends messages while it leads, until `stop`.
 pub async fn run(admin: AdminApi, stop: CancellationToken) {
     tokio::join!(
         stop.run_until_cancelled(faults::report(&admin)),
@@ -97,6 +97,7 @@ pub async fn run(admin: AdminApi, stop: CancellationToken) {
         stop.run_until_cancelled(folding::watch_failures(&admin)),
         stop.run_until_cancelled(disks::watch(&admin)),
         stop.run_until_cancelled(hiding::prune(&admin)),
+        stop.run_until_cancelled(Box::pin(crate::stock::documents::origins::run(&admin))),
         stop.run_until_cancelled(audits::ledger::run(&admin)),
         notify::run(&admin, &stop)
     );

@@ -18,7 +18,7 @@
 mod chunks;
 pub(crate) mod details;
 pub(crate) mod edits;
-mod incoming;
+pub(crate) mod incoming;
 mod links;
 mod list;
 mod listings;

@@ -170,9 +170,8 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
             vec![action("Apply the file", "feed", &[feed, since, yes]), action("Drop it", "feed", &[feed, since, no])]
         }
         Action::OpenFeed => vec![link("See the changes", "changes", &[])],
-        Action::OpenChange => {
-            vec![link("Open the change", "changes/change", &[("id", &item.change.unwrap_or_default().to_string())])]
-        }
+        Action::OpenChange => vec![link("Open the change", "changes/change", &[("id", &item.change.unwrap_or_default().to_string())])],
+        Action::ListOverdue => vec![link("See what is overdue", "receive", &[])],
         Action::CloseOrder => {
             let close = |label, outcome| action(label, "order", &[channel, order, ("outcome", outcome)]);
             [close("It was shipped", "shipped"), close("It was cancelled", "cancelled")].into_iter().chain(sale).collect()

@@ -9,13 +9,14 @@ use crate::filters::{self, isolated};
 use crate::reply::{self, Done, Outcome, Rejection};
 use crate::visit::{Visit, whole};
 use client::calls;
+use model::changes::{ArrivalQuery, Imported};
 use model::documents::{
     DocumentAction, DocumentDetails, DocumentLineDetails, DocumentLineInput, DocumentQuery,
     DocumentRequest, DocumentResult, DocumentStatus, DocumentType, DocumentsQuery,
 };
 use model::page::{ListPage, Paging};
 
-pub(super) const ROUTES: &[Route] = routes![page "receive" => page, action "receive/act" => act];
+pub(super) const ROUTES: &[Route] = routes![page "receive" => page, action "receive/act" => act, action "receive/all" => all_arrived];
 
 const DOCUMENTS_MAX: usize = 15;
 const LINES_MAX: usize = 50;
@@ -30,6 +31,7 @@ struct Input {
     version: Option<u64>,
     supplier: String,
     due: Option<String>,
+    location: Option<String>,
 }
 
 #[derive(Template)]
@@ -136,4 +138,13 @@ async fn act(visit: &Visit) -> Outcome {
         }
     }
     Ok(send(visit, &request).await?.into())
+}
+
+/// The button "All arrived" on a page that a node of release 0.4 has served.
+async fn all_arrived(visit: &Visit) -> Outcome {
+    let Input { reference, location, .. } = visit.input()?;
+    let call = calls::receive_incoming().query(&ArrivalQuery { reference, location });
+    let Imported { change, preview, .. } = visit.fetch(call).await?;
+    let units = filters::counted(preview.map_or(0, |preview| preview.units_up), "unit");
+    Ok(changes::undoable(Done::new(format!("Received: {units}.")), change).into())
 }

@@ -259,6 +259,9 @@ codes! {
     FeedRowsSkipped = feed_rows_skipped(feed): FeedFailing, Warning, OpenFeed,
         "The feed {feed} sent rows that were left out.",
         "Ask its sender to correct them, or create the SKUs.";
+    GoodsOverdue = goods_overdue(references, more): Overdue, Warning, ListOverdue,
+        "The goods of {references}< and {more} more> are overdue.",
+        "Receive them if they have arrived. If not, ask the sender and enter a new due date, or close the order or transfer.";
     ChangeUnfinished = change_unfinished(name, done, rows): UnfinishedChange, Warning, OpenChange,
         "{name} was interrupted after {done} of {rows:row}.",
         "Send the file again to finish it, or undo the part that was applied.";

@@ -73,6 +73,10 @@ impl Engine {
                 self.apply_stocktake(work, approval, header)
             }
             ChangeStep::Document(command) => self.act_on_document(work, &command),
+            ChangeStep::ClassifyDocument(reference, departures) => {
+                self.classify_document(&reference, &departures);
+                Reply::Done
+            }
             ChangeStep::Undo(change) => self.begin_undo(work, change),
             ChangeStep::Feed(name, event) => self.feed_event(work, &name, event),
         }

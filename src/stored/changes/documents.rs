@@ -69,6 +69,8 @@ pub struct DocumentLine {
     pub origin: Option<Id>,
     /// The transfers that were not taken back, oldest first.
     pub departures: Vec<Departure>,
+    /// True if some of its units may have been ordered rather than sent.
+    pub has_orders: bool,
     /// The expected units whose arrival a channel has reported.
     pub reported: i64,
     /// The ordered units when the document was ended.
@@ -173,6 +175,29 @@ impl Document {
         }
     }
 
+    /// Removes up to `units` from a line's departures, and returns them.
+    ///
+    /// A corrected receipt reopens units wherever they had arrived. So the SKU's other lines supply
+    /// the rest, unless it may be ordered goods.
+    pub fn recall(&mut self, sku: &str, location: &str, mut units: i64) -> Vec<LineDeparture> {
+        let mut destinations = alloc::vec![Id::from(location)];
+        if !self.line_mut(sku, location).has_orders {
+            destinations.extend(self.lines_of(sku).map(|(at, _)| at.clone()));
+        }
+        let mut recalled = Vec::new();
+        for at in destinations {
+            for departure in self.line_mut(sku, &at).recall(units, |_| true) {
+                units -= departure.units;
+                recalled.push(LineDeparture {
+                    sku: sku.into(),
+                    location: at.as_str().into(),
+                    departure,
+                });
+            }
+        }
+        recalled
+    }
+
     /// The time until which it is kept. An open document never expires.
     #[must_use]
     pub const fn retained_until(&self, now: Millis) -> Millis {
@@ -226,6 +251,7 @@ impl Changes {
             let line = document.lines.remove(&key).unwrap_or_default();
             let sum = document.line_mut(into, &location);
             sum.origin = sum.origin.take().or(line.origin);
+            sum.has_orders |= line.has_orders;
             sum.reported = sum.reported.saturating_add(line.reported);
             sum.ordered_at_end = sum.ordered_at_end.saturating_add(line.ordered_at_end);
             for departure in line.departures {

@@ -72,6 +72,9 @@ pub enum ChangeStep {
     /// Acts on a purchase order or a transfer, as one whole change.
     #[serde(rename = "since 5: Document")]
     Document(Box<DocumentCommand>),
+    /// Gives a reference of release 0.4 its transfers from the history. It is no change.
+    #[serde(rename = "since 5: ClassifyDocument")]
+    ClassifyDocument(String, Vec<documents::LineDeparture>),
 }
 
 /// The rows of one piece.

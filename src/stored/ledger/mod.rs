@@ -340,7 +340,7 @@ impl MovementRejection {
             Self::NotCommitted => "more than is committed",
             Self::NotIncoming => "more than is incoming under this reference",
             Self::NotInTransit => {
-                "the transfer has another quantity in transit: edit it first, or use another reference"
+                "the transfer has another quantity in transit: edit it to the units that were sent, or record the surplus under another reference"
             }
             Self::Kit => types::errors::ErrorCode::BundleHasNoStock.text(),
             Self::Stockless => types::errors::ErrorCode::SkuStockless.text(),

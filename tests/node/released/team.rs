@@ -63,7 +63,11 @@ pub(super) async fn resume(node: &Node, credentials: &Value) {
         node.post("/v1/documents/actions", &request).await.status
     };
     // Only the history knows the origin of this transfer.
-    testkit::until_true("the switch allows an edit", async || edit(2).await == 200).await;
+    testkit::until_true("the transfer is recognised without an action", async || {
+        node.get("/v1/documents?reference=T-1").await["items"][0]["kind"] == "transfer"
+    })
+    .await;
+    assert_eq!(edit(2).await, 200);
     assert_eq!(node.get("/v1/stock/JUG").await["locations"]["main"]["on_hand"], 18);
     assert_eq!(edit(5).await, 200);
     for reference in ["T-1", "PO-2"] {

@@ -36,6 +36,8 @@ async fn a_late_order_is_closed_short(node: &Node) {
     send(node, "PUT", "/v1/skus/CUP", &json!({ "low_at": 10 })).await;
     command("stock document create PO-1 CUP=48 MUG=1 --due 2020-01-31").ends(0, "49 units");
     command("stock document list --overdue").ends(0, "PO-1");
+    let alerts = async || node.get("/v1/attention").await["groups"].to_string();
+    assert!(alerts().await.contains("goods_overdue"));
     let need = &node.get("/v1/reorder").await["items"][0];
     assert_eq!([&need["overdue"], &need["to_order"]], [48, 10]);
     let note = "/v1/imports/receipt?reference=NOTE-7&dry_run=true";
@@ -55,6 +57,7 @@ async fn a_late_order_is_closed_short(node: &Node) {
     let path = "/v1/documents/actions";
     let (one, other) = tokio::join!(node.post(path, &close), node.post(path, &close));
     assert_eq!([one.status.min(other.status), one.status.max(other.status)], [200, 422]);
+    assert!(!alerts().await.contains("goods_overdue"));
     let first = node.get("/v1/documents/lines?reference=PO-1&limit=1").await;
     let cups = &first["items"][0];
     assert_eq!([&cups["ordered"], &cups["arrived"], &cups["open"]], [48, 40, 0]);

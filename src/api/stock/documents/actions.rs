@@ -4,17 +4,16 @@ use std::collections::BTreeSet;
 
 use axum::extract::State;
 use axum::http::HeaderMap;
-use state::changes::documents::{
-    Departure, Document, DocumentCommand, DocumentUnits, DocumentVerb, Ending, LineDeparture,
-};
+use state::changes::documents::{Document, DocumentCommand, DocumentUnits, DocumentVerb, Ending};
 use state::changes::{ChangeStep, PurchaseTerms};
-use state::ledger::MovementKind;
 use state::limits::{NAME_LEN_MAX, RECEIPT_LINES_MAX};
 use state::{Data, Id, Key};
 
+use super::origins::departures;
 use super::{destinations, find, keeping_erp, master, missing};
 use crate::http::extract::{Json, RequestBody};
 use crate::http::propose::idempotency;
+use crate::imports::incoming::{act_as_receipt, fits_receipt};
 use crate::imports::names::spelt_like;
 use crate::imports::run::begun;
 use crate::stock::location_kinds::master_warning;
@@ -49,8 +48,13 @@ pub(crate) async fn post(
     let planned =
         admin.read_state(move |frozen, history| plan(&frozen.data, history, &request, digest));
     let (command, warning) = planned.await?;
-    let step = ChangeStep::Document(Box::new(command));
-    let id = begun(&admin.step(step, changes::token(&headers)?).await?)?;
+    let token = changes::token(&headers)?;
+    let awaits_upgrade = admin.read().state().before_0_5();
+    let id = if awaits_upgrade && fits_receipt(&command) {
+        act_as_receipt(&admin, command, token).await?
+    } else {
+        begun(&admin.step(ChangeStep::Document(Box::new(command)), token).await?)?
+    };
     let change = changes::find(admin.read().state().data(), &id.to_string(), None)?;
     Ok(Json(DocumentResult { change, warning }))
 }
@@ -157,47 +161,4 @@ fn lines(
         lines.push(DocumentUnits { sku: sku.into(), location, units: line.quantity });
     }
     Ok(lines)
-}
-
-/// The transfers of an unclassified document. Each line's history is read back until its open units are explained.
-fn departures(
-    data: &Data,
-    history: &History,
-    reference: &str,
-    document: &Document,
-) -> Result<Vec<LineDeparture>, Problem> {
-    let mut found = Vec::new();
-    if !document.is_unclassified {
-        return Ok(found);
-    }
-    for ((sku, location), line) in &document.lines {
-        let (mut open, names) = (data.incoming(sku, location, reference), data.history_names(sku));
-        let mut movements = history.of_names(&names);
-        while open > 0
-            && let Some(next) = movements.next()
-        {
-            let (index, movement, _) =
-                next.map_err(|error| Problem::internal(error.to_string()))?;
-            let destination = movement.to_location.as_ref().unwrap_or(&movement.location);
-            if movement.reference.as_deref().unwrap_or_default() != reference
-                || destination.as_str() != location.as_str()
-            {
-                continue;
-            }
-            // Merges and undos announce units of transfers too, and give a reason.
-            let is_order = movement.kind == MovementKind::Incoming && movement.reason.is_none();
-            let is_transfer = movement.kind == MovementKind::Transfer;
-            open -= if is_order || is_transfer { movement.quantity } else { 0 };
-            if is_transfer && line.departures.iter().all(|known| known.occurrence.index != index) {
-                let departure = Departure {
-                    origin: movement.location.as_str().into(),
-                    units: movement.quantity,
-                    occurrence: movement.occurrence(index),
-                };
-                let (sku, location) = (sku.to_string(), location.to_string());
-                found.push(LineDeparture { sku, location, departure });
-            }
-        }
-    }
-    Ok(found)
 }

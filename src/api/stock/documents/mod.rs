@@ -1,6 +1,7 @@
 //! `/v1/documents`: purchase orders and transfers, and their lines. `actions` changes them.
 
 pub(super) mod actions;
+pub(crate) mod origins;
 
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -44,7 +45,7 @@ fn missing(reference: &str) -> Problem {
 }
 
 /// Returns true if a document has open units after its due date.
-pub(super) fn is_overdue(document: &Document, today: Option<Date>) -> bool {
+pub(crate) fn is_overdue(document: &Document, today: Option<Date>) -> bool {
     let due = document.header.terms.due.as_ref().and_then(|day| day.parse::<Date>().ok());
     document.open > 0 && due.zip(today).is_some_and(|(due, today)| due < today)
 }

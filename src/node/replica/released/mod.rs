@@ -198,7 +198,8 @@ impl Variants {
                     ChangeStep::Feed(_, event) => self.record("feed events", event),
                     ChangeStep::Undo(_)
                     | ChangeStep::ApplyStocktake(..)
-                    | ChangeStep::Document(_) => {}
+                    | ChangeStep::Document(_)
+                    | ChangeStep::ClassifyDocument(..) => {}
                 }
             }
             (Command::Catalogue { request, .. }, _) => self.record("catalogue requests", request),

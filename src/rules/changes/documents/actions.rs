@@ -195,7 +195,7 @@ impl Engine {
         if let Some((id, _)) = changes.rfind(|(_, change)| change.header.digest == command.digest) {
             return Reply::Begun { change: *id };
         }
-        self.classify_document(command);
+        self.classify_document(&command.reference, &command.departures);
         let lines = match self.data.plan_action(command) {
             Ok(lines) => lines,
             Err(reason) => return Reply::Rejected(reason),
@@ -240,12 +240,12 @@ impl Engine {
     }
 
     /// Stores the origins of a reference of release 0.4. Its version stays, because its units do.
-    fn classify_document(&mut self, command: &DocumentCommand) {
-        let stored = self.data.changes_mut().documents.get_mut(command.reference.as_str());
+    pub(crate) fn classify_document(&mut self, reference: &str, departures: &[LineDeparture]) {
+        let stored = self.data.changes_mut().documents.get_mut(reference);
         let Some(document) = stored.filter(|document| document.is_unclassified) else { return };
         let document = Arc::make_mut(document);
         document.is_unclassified = false;
-        for LineDeparture { sku, location, departure } in &command.departures {
+        for LineDeparture { sku, location, departure } in departures {
             document.depart(sku, location, departure.clone());
         }
     }
@@ -280,19 +280,10 @@ impl Engine {
         }
         self.record_and_observe(work, &movement)?;
         let document = self.data.changes_mut().update_document(&command.reference, work.stamp);
-        // A corrected receipt at the origin leaves open units there, whose departures are on the destination's line.
-        let is_sent = document.line_mut(sku, location).origin.is_some();
-        let sent = document.lines_of(sku).find(|(_, other)| other.origin.is_some());
-        let location = match sent {
-            Some((destination, _)) if !is_sent && origin.as_str() == location.as_str() => {
-                String::from(destination.as_str())
-            }
-            _ => location.clone(),
-        };
-        let recalled = document.line_mut(sku, &location).recall(-more, |_| !is_lost);
+        let recalled = document.recall(sku, location, if is_lost { 0 } else { -more });
         let mut outcome = Ok(());
-        for departure in recalled {
-            let Departure { origin, units, occurrence } = departure.clone();
+        for sent in recalled {
+            let Departure { origin, units, occurrence } = sent.departure.clone();
             let correction = NewMovement {
                 reference: movement.reference.clone(),
                 reason: movement.reason,
@@ -307,8 +298,7 @@ impl Engine {
                 }
                 Err(rejection) => outcome = Err(rejection),
             }
-            let (sku, location) = (sku.clone(), location.clone());
-            undo.recalled.push(LineDeparture { sku, location, departure });
+            undo.recalled.push(sent);
         }
         rows.extend(self.rows_of_movements(work, first, None));
         outcome

@@ -104,7 +104,7 @@ impl Data {
             for (location, level) in stock.levels.iter() {
                 for (reference, units) in &level.incoming {
                     let document = all.entry(reference.clone()).or_default();
-                    document.line_mut(sku, &location);
+                    document.line_mut(sku, &location).has_orders = true;
                     document.open = document.open.saturating_add(*units);
                     document.updated_at = self.now;
                     if let Some(erp) = &level.erp
@@ -225,12 +225,16 @@ impl Engine {
                 Some(Booker::Channel(channel)) => Some(Id::from(channel.as_str())),
                 _ => None,
             };
+            let is_order = movement.kind == MovementKind::Incoming
+                && more > 0
+                && (channel.is_some() || !self.data.is_transferred(reference, &movement.sku));
             let document = self.data.changes_mut().update_document(reference, work.stamp);
             document.open = document.open.saturating_add(more);
             if more > 0 {
                 document.header.ending = None;
             }
             let line = document.line_mut(&movement.sku, destination);
+            line.has_orders |= is_order;
             match movement.kind {
                 MovementKind::Transfer => {
                     let origin = movement.location.as_str().into();

@@ -56,7 +56,11 @@ pub fn fit(node: &Node, mut command: Command) -> Command {
         // A node stops before it applies a later version.
         Command::UseVersion(version) => *version = LATEST_KNOWN.min(*version),
         Command::Change {
-            step: ChangeStep::Begin(_) | ChangeStep::Feed(..) | ChangeStep::Document(_),
+            step:
+                ChangeStep::Begin(_)
+                | ChangeStep::Feed(..)
+                | ChangeStep::Document(_)
+                | ChangeStep::ClassifyDocument(..),
             ..
         }
         | Command::Request { .. }

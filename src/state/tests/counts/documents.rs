@@ -9,7 +9,7 @@ use state::changes::documents::Ending::{Cancelled, Closed};
 use state::changes::documents::{
     Departure, DocumentCommand, DocumentUnits, DocumentVerb, LineDeparture,
 };
-use state::changes::{ChangeStep, PurchaseTerms};
+use state::changes::{ChangeKind, ChangeRows, ChangeStep, PurchaseTerms, ReceivedLine};
 use state::command::{Command, MovementRequest};
 use state::ledger::MovementKind::{self, Incoming, Receipt, Transfer};
 use state::ledger::Occurrence;
@@ -173,6 +173,71 @@ fn a_transfer_of_release_0_4_becomes_a_document() {
     let cancel = ledger.document_command("T", End(Cancelled), &[]);
     ledger.apply(step(DocumentCommand { departures, ..cancel }));
     assert_eq!(mugs(&ledger), [OPENING, 0, 0]);
+}
+
+// A surplus would be accepted until somebody acted on the document.
+#[test]
+fn a_classified_transfer_of_release_0_4_refuses_a_surplus() {
+    let mut ledger = Warehouse::new(Node::of_release("0.4"));
+    single(&mut ledger, Transfer, 50, "main");
+    let occurrence = Occurrence::new("MUG", ledger.node.index, ledger.node.now);
+    ledger.apply(Command::UseVersion(LATEST_KNOWN));
+    let departure = Departure { origin: "main".into(), units: 50, occurrence };
+    let departures = vec![LineDeparture { sku: "MUG".into(), location: "north".into(), departure }];
+    let step = ChangeStep::ClassifyDocument("T".into(), departures);
+    ledger.apply(Command::Change { step, token: None });
+    single(&mut ledger, Receipt, 51, "north");
+    assert_eq!(mugs(&ledger), [OPENING - 50, 50, 0]);
+}
+
+// The reopened units have no departure on their own line, and would vanish.
+#[test]
+fn a_cancellation_returns_units_that_were_reopened_at_a_third_location() {
+    let mut ledger = Warehouse::new(Node::default());
+    ledger.document("T", Create, &[("MUG", 50)]);
+    for arrived in [Some(45), Some(40)] {
+        let lines = vec![ReceivedLine {
+            sku: "MUG".into(),
+            location: "south".into(),
+            expected: None,
+            arrived,
+        }];
+        let rows = ChangeRows::Receipt { reference: "T".into(), delivery: String::new(), lines };
+        ledger.change(ChangeKind::Receipt, rows);
+    }
+    for _ in 0..2 {
+        let cancellation = ledger.document("T", End(Cancelled), &[]);
+        assert_eq!(mugs(&ledger), [OPENING - 40, 0, 0]);
+        ledger.undo(cancellation);
+        assert_eq!(mugs(&ledger), [OPENING - 50, 5, 0]);
+    }
+}
+
+// Ordered units would be put on the shelf in place of transferred ones that have arrived.
+#[test]
+fn cancelling_an_order_that_shares_a_transfers_reference_creates_no_units() {
+    let mut ledger = Warehouse::new(Node::default());
+    single(&mut ledger, Incoming, 10, "main");
+    single(&mut ledger, Transfer, 20, "main");
+    single(&mut ledger, Receipt, 20, "north");
+    ledger.document("T", End(Cancelled), &[]);
+    assert_eq!(mugs(&ledger), [OPENING - 20, 0, 20]);
+}
+
+// Units that have arrived would be at both locations.
+#[test]
+fn undoing_a_transfer_returns_only_the_units_in_transit() {
+    for (arrived, ending) in [(0, Some(Cancelled)), (5, None)] {
+        let mut ledger = Warehouse::new(Node::default());
+        let transfer = ledger.document("T", Create, &[("MUG", 20)]);
+        if arrived > 0 {
+            single(&mut ledger, Receipt, arrived, "north");
+        }
+        ledger.undo(transfer);
+        assert_eq!(mugs(&ledger), [OPENING - arrived, 0, arrived]);
+        let document = ledger.node.state.data().changes.documents.get("T").unwrap();
+        assert_eq!(document.header.ending, ending);
+    }
 }
 
 #[derive(Clone, Copy, Debug)]

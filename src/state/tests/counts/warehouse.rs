@@ -89,7 +89,7 @@ impl Warehouse {
         self.apply(Command::Change { step, token: None })
     }
 
-    fn change(&mut self, kind: ChangeKind, rows: ChangeRows) -> u64 {
+    pub(super) fn change(&mut self, kind: ChangeKind, rows: ChangeRows) -> u64 {
         let (digest, feed) = (key(&self.node.index.to_string()), self.feed.clone());
         let header = ChangeHeader { kind, digest, feed, rows: 1, ..ChangeHeader::default() };
         self.step(ChangeStep::Begin(header));
