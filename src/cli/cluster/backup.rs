@@ -225,17 +225,23 @@ impl LocalBackup {
         Guard::new(&self.file.with_file_name("."), 0, CancellationToken::new())
     }
 
-    /// Returns an error if the recovery key opens none of the backup's secrets. The restore or the check reports any damage.
+    /// Returns an error if the recovery key opens none of the backup's secrets, and warns if it opens only some. The restore or
+    /// the check reports any damage.
     async fn check_recovery_key(&self) -> Result<(), CommandError> {
         let Some(recovery) = &self.keys.recovery else { return Ok(()) };
         let (file, keys, guard) = (self.file.clone(), self.keys.clone(), self.guard());
-        if let Ok(Ok(scanned)) =
-            base::task::blocking(move || backup::scan(&file, &keys, &guard)).await
-            && !scanned.key_ids.is_empty()
-            && !scanned.key_ids.iter().any(|id| recovery.has(*id))
-        {
+        let result = base::task::blocking(move || backup::scan(&file, &keys, &guard)).await;
+        let Ok(Ok(scanned)) = result else { return Ok(()) };
+        if scanned.key_ids.iter().all(|id| recovery.has(*id)) {
+            return Ok(());
+        }
+        if !scanned.key_ids.iter().any(|id| recovery.has(*id)) {
             return Err(self.failed(&std::io::Error::other(backup::WRONG_RECOVERY_KEY)));
         }
+        print_error(
+            "warning: the recovery key opens only some credentials and settings. After a restore, \
+             add the other key with `stockraft cluster import-key`, or enter them again",
+        );
         Ok(())
     }
 }

@@ -55,4 +55,13 @@ async fn a_backup_and_the_recovery_key_restore_the_shops() {
     say(node, "stock receive MUG 5 --id later").ends(0, "");
     shows(&shop, &[("MUG", 15)]).await;
     assert_eq!(node.get("/cluster/backup-status").await["encrypted"], true);
+
+    // A cluster that was restored without its key makes a second one.
+    node.kill();
+    fs::remove_dir_all(&node.data_dir).unwrap();
+    node.start().await;
+    say(node, "cluster restore manual.gz --shadow").ends(0, "");
+    say(node, "setting set token.scanner scopes=read").ends(0, "");
+    say(node, "cluster backup mixed").ends(0, "");
+    say(node, "cluster check-backup mixed --recovery-key right").ends(0, "opens only some");
 }
