@@ -10,6 +10,7 @@
 //!
 //! A backup has the same layout but begins with "SRAFTBAK", and its body is in transfer form.
 
+use std::collections::VecDeque;
 use std::fs::{self, File};
 use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
 use std::path::{Path, PathBuf};
@@ -31,8 +32,6 @@ type Magic = [u8; 8];
 const SNAPSHOT: Magic = *b"SRAFTSNP";
 pub(crate) const BACKUP: Magic = *b"SRAFTBAK";
 const CRC_BYTES: u64 = 4;
-/// The checksum of any bytes that end with their own checksum.
-const CRC_RESIDUE: u32 = 0x2144_DF1C;
 const HEADER_BYTES_MAX: u32 = 1024 * 1024;
 const UNFINISHED: &str = "tmp";
 /// The most bytes of a snapshot that are written before a sync. With a single sync at the end, another thread that
@@ -268,12 +267,16 @@ pub(crate) fn read_backup<T>(
     from: &mut dyn Read,
     body: impl FnOnce(&mut dyn Read) -> Result<T, Halt>,
 ) -> Result<(SnapshotHeader, T), Halt> {
-    let summed = Summed { inner: from, crc: crc32fast::Hasher::new() };
+    let mut first = [0_u8; 4];
+    from.read_exact(&mut first)?;
+    let inner = BeforeChecksum { from, held: VecDeque::from(first) };
+    let summed = Summed { inner, crc: crc32fast::Hasher::new() };
     let mut file = BufReader::with_capacity(64 * 1024, summed);
     let header = read_header(&mut file, BACKUP)?;
     let content = body(&mut file)?;
     io::copy(&mut file, &mut io::sink())?;
-    if file.into_inner().crc.finalize() != CRC_RESIDUE {
+    let Summed { inner: end, crc } = file.into_inner();
+    if end.held != crc.finalize().to_le_bytes() {
         return Err(Halt("it does not match its checksum".to_owned()));
     }
     Ok((header, content))
@@ -390,6 +393,22 @@ impl Write for Steady {
     }
 }
 
+/// Holds back the last bytes of a stream, so that a body that is too short cannot continue into the checksum.
+struct BeforeChecksum<R> {
+    from: R,
+    held: VecDeque<u8>,
+}
+
+impl<R: Read> Read for BeforeChecksum<R> {
+    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
+        let length = self.from.read(bytes)?;
+        let (filled, _) = bytes.split_at_mut(length);
+        self.held.write_all(filled)?;
+        self.held.read_exact(filled)?;
+        Ok(length)
+    }
+}
+
 /// Computes the checksum of the bytes that pass through it.
 struct Summed<F> {
     inner: F,
@@ -489,6 +508,8 @@ mod tests {
             write_file(BACKUP, Vec::new(), &header(7), |to| Ok(to.write_all(b"state")?)).unwrap();
         let read = |mut bytes: &[u8]| read_backup(&mut bytes, |_| Ok(()));
         assert_eq!(read(&whole), Ok((header(7), ())));
+        let body = read_backup(&mut whole.as_slice(), |from| Ok(io::read_to_string(from)?));
+        assert_eq!(body.unwrap().1, "state");
         for at in 0..whole.len() {
             let mut damaged = whole.clone();
             damaged[at] ^= 0x10;

@@ -1,12 +1,8 @@
 //! The optional layers around a backup, from the outside in:
 //!
-//! 1. The envelope, which has the backup key under the cluster key. So the recovery key alone opens the file.
+//! 1. The backup key under the cluster key: see `envelope`.
 //! 2. Encryption with the backup key: see `seal`.
 //! 3. gzip.
-//!
-//! ```text
-//! "SRAFTKEY"  id of the cluster key: u64 BE  sealed backup key: 60 bytes  encrypted backup
-//! ```
 //!
 //! Release 0.4 reads only the second layer, so the others are written only after the switch to 0.5.
 
@@ -21,12 +17,10 @@ use flate2::bufread::GzDecoder;
 use flate2::write::GzEncoder;
 use state::channel::connections::Sealed;
 
+use super::envelope::{self, ENVELOPE};
 use super::seal::{Opener, Sealer, is_sealed};
 use crate::credentials::ClusterKeys;
 
-const ENVELOPE: &[u8] = b"SRAFTKEY";
-/// A nonce, the key and a tag.
-const SEALED_KEY_BYTES: usize = 12 + 32 + 16;
 const GZIP: &[u8] = &[0x1f, 0x8b];
 pub(super) const BUFFER_BYTES: usize = 64 << 10;
 
@@ -64,6 +58,11 @@ impl BackupLayers {
         Self { envelope, key, is_compressed: true }
     }
 
+    /// The keys that must open the written file. The backup key would hide a damaged envelope.
+    pub(super) fn keys_to_verify(&self, keys: BackupKeys) -> BackupKeys {
+        if self.envelope.is_some() { BackupKeys { backup: None, ..keys } } else { keys }
+    }
+
     /// Streams the output of `body` through the layers.
     pub fn write(
         &self,
@@ -72,9 +71,7 @@ impl BackupLayers {
     ) -> io::Result<()> {
         let Some(key) = &self.key else { return self.compress(to, body) };
         if let Some(envelope) = &self.envelope {
-            to.write_all(ENVELOPE)?;
-            to.write_all(&envelope.key.to_be_bytes())?;
-            to.write_all(&envelope.bytes)?;
+            envelope::write(envelope, to)?;
         }
         let mut sealer = Sealer::new(to, key)?;
         self.compress(&mut sealer, body)?;
@@ -101,7 +98,7 @@ impl BackupKeys {
     /// Opens a file, and removes its layers while it is read.
     pub fn open(&self, path: &Path) -> io::Result<Box<dyn Read + Send>> {
         let mut from: Box<dyn BufRead + Send> = Box::new(BufReader::new(File::open(path)?));
-        let envelope = read_envelope(&mut from)?;
+        let envelope = envelope::read(&mut from)?;
         if envelope.is_some() || is_sealed(from.fill_buf()?) {
             let key = self.key_for(envelope.as_ref()).map_err(io::Error::other)?;
             from = Box::new(BufReader::new(Opener::new(from, &key)?));
@@ -126,17 +123,6 @@ impl BackupKeys {
         };
         self.backup.clone().ok_or_else(|| reason.into())
     }
-}
-
-fn read_envelope(from: &mut impl BufRead) -> io::Result<Option<Sealed>> {
-    if !from.fill_buf()?.starts_with(ENVELOPE) {
-        return Ok(None);
-    }
-    from.consume(ENVELOPE.len());
-    let (mut id, mut bytes) = ([0; 8], vec![0; SEALED_KEY_BYTES]);
-    from.read_exact(&mut id)?;
-    from.read_exact(&mut bytes)?;
-    Ok(Some(Sealed { key: u64::from_be_bytes(id), bytes }))
 }
 
 fn first_bytes(from: impl Read) -> io::Result<Vec<u8>> {
@@ -202,10 +188,12 @@ mod tests {
             assert!(is_backup(&file).unwrap());
         }
         let whole = written(&both, &State::current());
+        let strict = BackupLayers::new(&both, &State::current()).keys_to_verify(both.clone());
         for at in ENVELOPE.len()..whole.len() {
             let mut damaged = whole.clone();
             damaged[at] ^= 1;
             assert!(read(&recovery, &damaged).is_err() && read(&recovery, &whole[..at]).is_err());
+            assert!(read(&strict, &damaged).is_err(), "byte {at}");
         }
         assert_eq!(written(&none, &State::for_replay()), content());
         assert!(is_sealed(&written(&both, &State::for_replay())));

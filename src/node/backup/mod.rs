@@ -5,13 +5,14 @@
 //!
 //! | module | job |
 //! | --- | --- |
-//! | `layers`, `seal` | compress and encrypt a backup |
+//! | `layers`, `envelope`, `seal` | compress and encrypt a backup |
 //! | `verify` | checks it |
 //! | `s3` | keeps it in a bucket |
 //! | `guard`, `room` | keep it from filling the disk, and delete old ones from a full disk |
 //! | `trial` | tries a new destination |
 //! | `stopped` | backs up a node that does not run |
 
+mod envelope;
 mod guard;
 mod layers;
 mod room;
@@ -197,7 +198,7 @@ impl Maker {
         let write = move || -> Result<u64, String> {
             let body = |to: &mut dyn Write| backup.write(to).map_err(io::Error::other);
             let index = write(&part, &guard, |to| layers.write(to, body))
-                .and_then(|()| scan(&part, &keys, &guard))
+                .and_then(|()| scan(&part, &layers.keys_to_verify(keys), &guard))
                 .map(|scanned| scanned.index)
                 .map_err(|error| format!("{}: {error}", part.display()));
             if index.is_err() {

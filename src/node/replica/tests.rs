@@ -2,6 +2,7 @@ use std::fs;
 use std::sync::mpsc;
 
 use state::machine::invariant;
+use state::machine::versions::Versions;
 use tempfile::tempdir;
 
 use super::*;
@@ -63,6 +64,44 @@ fn a_snapshot_is_built_to_its_end_though_another_is_installed() {
     swap(&mut replica);
     assert!(!generation_dir(dir.path(), 1).exists());
     building.write(&mut Vec::new()).unwrap();
+}
+
+// A faulty writer gives its backup a valid checksum. If that passed the scan, it would push a good backup out.
+#[test]
+fn a_scan_refuses_what_a_restore_refuses() {
+    let transfer_form = |chain: Hash, key: &[u8], saved: &[u8]| {
+        let mut bytes: Vec<u8> = Vec::new();
+        codec::encode_into(&StateHeader { generation: 1, chain, index: 0 }, &mut bytes).unwrap();
+        for record in [Some((key.to_vec(), vec![0xff_u8])), None] {
+            codec::encode_into(&record, &mut bytes).unwrap();
+        }
+        bytes.extend_from_slice(saved);
+        bytes
+    };
+    let (mut whole, mut too_new) = (Vec::<u8>::new(), Vec::<u8>::new());
+    SavedState::Current(Box::default()).write(&mut whole).unwrap();
+    let unknown = Data { versions: Versions::using(999), ..Data::default() };
+    codec::encode_into(&unknown, &mut too_new).unwrap();
+    // The state ends with a chunk length of 0, in 8 bytes.
+    let (cut, end) = whole.split_at(whole.len() - 8);
+    let bad_chunk = [cut, 1_u64.to_le_bytes().as_slice(), b"?".as_slice(), end].concat();
+    let (empty, movements, arrivals) = (Hash::default(), [1_u8; 9], [3_u8; 9]);
+    for (defect, bytes) in [
+        ("none", transfer_form(empty, &arrivals, &whole)),
+        ("lost movements", transfer_form([7; 32], &arrivals, &whole)),
+        ("unreadable movements", transfer_form(empty, &movements, &whole)),
+        ("a foreign record", transfer_form(empty, b"other", &whole)),
+        ("a later version", transfer_form(empty, &arrivals, &too_new)),
+        ("a cut state", transfer_form(empty, &arrivals, cut)),
+        ("an unreadable chunk", transfer_form(empty, &arrivals, &bad_chunk)),
+    ] {
+        let dir = tempdir().unwrap();
+        let (replica, mut local) = (open(dir.path()), Vec::<u8>::new());
+        let restores = replica.transfer().import(&mut bytes.as_slice(), &mut local).is_ok()
+            && replica.restore(&mut local.as_slice()).is_ok();
+        assert_eq!(restores, defect == "none", "{defect}");
+        assert_eq!(scan(&mut bytes.as_slice()).is_ok(), restores, "{defect}");
+    }
 }
 
 /// Logs with commands of each kind, as release 0.1 wrote them.

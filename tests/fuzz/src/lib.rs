@@ -11,6 +11,7 @@
 
 mod agreed;
 mod answers;
+mod backup;
 mod config;
 mod errors;
 mod files;
@@ -40,7 +41,7 @@ type Check = fn(&[u8]);
 pub fn memory_max(target: &str, input: usize) -> Option<usize> {
     // Each byte may become a value of hundreds of bytes, and lists allocate some room in advance.
     const SMALL: usize = 16 << 20;
-    let reads = ["frame", "history", "inbox", "snapshot", "stored"].contains(&target);
+    let reads = ["backup", "frame", "history", "inbox", "snapshot", "stored"].contains(&target);
     reads.then(|| codec::LIMIT + SMALL + 1024 * input)
 }
 
@@ -60,8 +61,9 @@ pub fn targets() -> Vec<(String, Target)> {
 }
 
 /// The targets that belong to no kind.
-const SHARED: [(&str, Check); 17] = [
+const SHARED: [(&str, Check); 18] = [
     ("answers", answers::any),
+    ("backup", backup::any),
     ("command", agreed::command),
     ("config", config::any),
     ("described", signature::described),

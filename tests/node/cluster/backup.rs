@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -269,6 +270,38 @@ async fn a_filling_disk_is_announced_and_a_full_one_keeps_the_last_good_backup()
     node.more.push_str("[ingest]\nmin_free_disk = \"1000TiB\"\n");
     assert!(back_up_now(node).await.unwrap().contains("the disk has no room for it"));
     assert_eq!(backups(&kept), [good, newest]);
+}
+
+// Retention follows a successful backup, so a disk that backups had filled would never get another.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_succeeds_once_the_oldest_has_made_room() {
+    let Some(disk) = testkit::power::disk(16) else { return };
+    let kept = disk.path().join("kept");
+    let settings = format!("[backup]\nschedule = \"0 3 1 1 *\"\nto = \"{}\"\n", kept.display());
+    let mut cluster = Cluster::start(1, |node| node.more.clone_from(&settings)).await;
+    let node = &mut cluster.nodes[0];
+    assert_eq!(back_up_now(node).await, None);
+    let old = [1, 2, 3].map(|day| format!("node1-2020-01-0{day}T000000Z.stockraft"));
+    let [oldest, middle, newest] = old.each_ref().map(|name| kept.join(name));
+    fs::rename(kept.join(&backups(&kept)[0]), &newest).unwrap();
+    fs::copy(&newest, middle).unwrap();
+    let mut large = fs::read(&newest).unwrap();
+    large.resize(2 << 20, 0);
+    fs::write(oldest, large).unwrap();
+    // A small backup would fit into the blocks that `fill` leaves.
+    let mut rest = fs::File::create(disk.path().join("rest")).unwrap();
+    disk.fill(0);
+    while rest.write_all(&[0; 1024]).is_ok() {}
+
+    assert_eq!(back_up_now(node).await, None);
+    let mut names = backups(&kept);
+    let made = kept.join(names.pop().unwrap());
+    assert_eq!(names, old[1..]);
+    // The check needs room beside the file.
+    let copy = node.dir.join("copy");
+    fs::copy(made, &copy).unwrap();
+    command::run(stockraft().args(["cluster", "check-backup"]).arg(copy))
+        .ends(0, "can be restored");
 }
 
 // A missing permission would show only at night. A node that must not delete backups needs no permission for that.
