@@ -324,7 +324,7 @@ impl People {
         Arc::make_mut(&mut self.by_login).get_mut(&login(name)).ok_or(PeopleRejection::Unknown)
     }
 
-    /// The names of the owners who have joined.
+    /// The names of the owners who have a password.
     pub fn owners(&self) -> impl Iterator<Item = &String> {
         self.all()
             .filter(|person| person.role == PersonRole::Owner && person.password.is_some())
@@ -353,8 +353,13 @@ impl People {
 
     /// Checks that a person is not the last owner.
     fn check_other_owner(&self, name: &str) -> Result<(), PeopleRejection> {
-        let name = &self.named(name).ok_or(PeopleRejection::Unknown)?.name;
-        if self.owners().eq([name]) { Err(PeopleRejection::LastOwner) } else { Ok(()) }
+        let person = self.named(name).ok_or(PeopleRejection::Unknown)?;
+        // An owner who was reset has no password.
+        let has_joined = person.password.is_some() || person.signed_in.is_some();
+        let is_last = person.role == PersonRole::Owner
+            && has_joined
+            && self.owners().all(|owner| *owner == person.name);
+        if is_last { Err(PeopleRejection::LastOwner) } else { Ok(()) }
     }
 
     fn sign_in(&mut self, now: Millis, sign_in: SignIn) -> Result<(), PeopleRejection> {

@@ -101,11 +101,14 @@ impl Engine {
         }
     }
 
-    /// The stored name of the person whose password a request replaces.
-    pub(super) fn password_changer(&self, request: &PeopleRequest) -> Option<String> {
+    /// The stored name of the person whose password a request replaces, or whose second factor it resets.
+    pub(super) fn replaced_login(&self, request: &PeopleRequest) -> Option<String> {
         match request {
             PeopleRequest::SignIn(sign_in) if sign_in.new_password.is_some() => {
                 self.data.people.named(&sign_in.name).map(|person| person.name.clone())
+            }
+            PeopleRequest::SetSecondFactor { name, session: None, .. } => {
+                self.data.people.named(name).map(|person| person.name.clone())
             }
             _ => None,
         }

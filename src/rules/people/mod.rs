@@ -30,10 +30,10 @@ impl Engine {
         {
             self.end_login(name);
         }
-        let changer = self.password_changer(&request);
+        let replaced = self.replaced_login(&request);
         match self.data.change_people(work.stamp.now, work.token.clone(), request) {
             Ok(()) => {
-                if let Some(name) = changer
+                if let Some(name) = replaced
                     && !self.before_0_5()
                 {
                     self.data.end_invitations_by(&name);

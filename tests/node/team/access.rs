@@ -71,6 +71,7 @@ async fn logins_and_tokens_take_their_invitations_with_them() {
     let old = json!({ "name": "Ann", "password": PASSWORD });
     assert_eq!(send_as(node, "", "POST", "/v1/session", old).await.0, 401);
     assert_eq!(accept(node, "Bob", &spare).await, None);
+    run(&mut at(node, "user remove ann")).ends(1, "last owner");
 
     let session = accept(node, "Ann", &reset).await.unwrap();
     for (invited, revoked) in [("Cy", "Cy"), ("Di", "Ann")] {

@@ -92,6 +92,32 @@ async fn a_code_works_once_and_a_lost_phone_can_be_replaced() {
     let link = send(one, "POST", "/v1/users/Ann/invitation", &json!({})).await;
     assert_eq!(accept(one, "Ann", &link).await.1["type"], "code_required");
     run(&mut at(one, "user reset-totp ann")).ends(0, "Ann");
-    assert!(!accepts(one, &laptop).await);
     assert_eq!(accept(two, "Ann", &link).await.0, 200);
+}
+
+// The finder of a phone would stay signed in, or return by an invitation.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_password_or_a_totp_reset_ends_sessions_and_invitations() {
+    let cluster = Cluster::start(1, |_| ()).await;
+    let node = &cluster.nodes[0];
+    let invite = async |session: &str, name: &str| {
+        let user = json!({ "name": name, "role": "owner" });
+        let (status, link) = send_as(node, session, "POST", "/v1/users", user).await;
+        assert_eq!(status, 200, "{link}");
+        link
+    };
+    let phone = join(node, "Ann", "owner").await;
+    enable(node, &phone).await;
+    let link = invite(&phone, "Bob").await;
+    run(&mut at(node, "user reset-totp ann")).ends(0, "Ann");
+    assert!(!accepts(node, &phone).await);
+    assert_eq!(accept(node, "Bob", &link).await.0, 409);
+
+    let laptop = token(with_code(node, &Value::Null).await);
+    let link = invite(&laptop, "Cy").await;
+    let change =
+        json!({ "name": "ann", "password": PASSWORD, "new_password": "seven mugs on a shelf" });
+    assert_eq!(sign_in(node, change).await.0, 200);
+    assert!(!accepts(node, &laptop).await);
+    assert_eq!(accept(node, "Cy", &link).await.0, 409);
 }
