@@ -18,7 +18,7 @@ pub(super) struct AccessArgs {
 
 #[derive(Subcommand)]
 enum AccessCommand {
-    /// Lists all sessions, tokens, invitations and pairing codes.
+    /// Lists all sessions, tokens, invitations, pairing codes and upload addresses.
     #[command(after_help = "Example:\n  stockraft access list")]
     List,
     /// Shows the creator and the last use of a credential.

@@ -9,7 +9,7 @@ named_enum! {
     /// The kind of a credential.
     AccessKind {
         Session = "session", Token = "token", Invitation = "invitation",
-        NodeInvitation = "node_invitation", Pairing = "pairing",
+        NodeInvitation = "node_invitation", Pairing = "pairing", Feed = "feed",
     }
 }
 
@@ -18,10 +18,10 @@ named_enum! {
 pub struct AccessEntry {
     #[schema(example = "token.scanner")]
     pub id: String,
-    /// `token`, `session`, `invitation`, `node_invitation` or `pairing`.
+    /// `token`, `session`, `invitation`, `node_invitation`, `pairing`, or `feed` for an upload address.
     #[schema(value_type = String)]
     pub kind: OpenEnum<AccessKind>,
-    /// The person, token or channel. Null for the invitation of a node or of the first owner.
+    /// The person, token, channel or feed. Null for the invitation of a node or of the first owner.
     #[schema(example = "scanner")]
     pub name: Option<String>,
     /// The person or token that created it, if that is known.

@@ -25,6 +25,8 @@ pub enum CredentialId {
     NodeInvitation(Key),
     /// The pairing code of a checkout, by its channel.
     Pairing(String),
+    /// The upload address of a feed, by the feed's name.
+    Feed(String),
 }
 
 /// The origin and the use of a credential.

@@ -82,6 +82,11 @@ fn credentials(admin: &AdminApi) -> Vec<Credential> {
     let mut all = of_people(&data.people);
     all.extend(of_nodes);
     all.extend(data.channels.keys().filter_map(|channel| pairing(data, channel)));
+    for (name, feed) in data.changes.feeds() {
+        if feed.settings.source.accepts_uploads() {
+            all.push(Credential::new(CredentialId::Feed(name.clone()), Some(name.as_str())));
+        }
+    }
     let stored = data.settings.keys().filter_map(|name| name.strip_prefix("token."));
     let of_file = admin.config.file_tokens().map(|token| token.name.as_str());
     for name in stored.chain(of_file).collect::<BTreeSet<_>>() {
@@ -105,6 +110,7 @@ pub(super) fn all(admin: &AdminApi) -> Vec<(CredentialId, AccessEntry)> {
             CredentialId::Invitation(key) => (AccessKind::Invitation, id_of(key)),
             CredentialId::NodeInvitation(key) => (AccessKind::NodeInvitation, id_of(key)),
             CredentialId::Pairing(channel) => (AccessKind::Pairing, channel.clone()),
+            CredentialId::Feed(feed) => (AccessKind::Feed, feed.clone()),
         };
         let record = records.get(&id).cloned().unwrap_or_default();
         // An earlier use is that of a former token with the same name.

@@ -1,4 +1,4 @@
-//! `/v1/access`: one list of all sessions, tokens, invitations and pairing codes, and their revocation.
+//! `/v1/access`: one list of all sessions, tokens, invitations, pairing codes and upload addresses, and their revocation.
 //!
 //! | module | holds |
 //! | --- | --- |
@@ -91,7 +91,7 @@ pub async fn upkeep(api: watch::Receiver<Api>) {
     }
 }
 
-/// All sessions, tokens, invitations and pairing codes, without their secrets.
+/// All sessions, tokens, invitations, pairing codes and upload addresses, without their secrets.
 ///
 /// The tokens in the config files of other nodes are not included.
 #[utoipa::path(get, path = "/v1/access", operation_id = "list_access", tag = "people",
@@ -101,7 +101,7 @@ async fn list(State(admin): State<AdminApi>) -> Json<ListPage<AccessEntry>> {
     Json(ListPage { items, next: None })
 }
 
-/// Revokes a session, a token, an invitation or a pairing code. The invitations of a session's person or of a token end too.
+/// Revokes a credential. The invitations of a session's person or of a token end too.
 ///
 /// This needs the scopes `read` and `write` too.
 #[utoipa::path(delete, path = "/v1/access/{id}", operation_id = "revoke_access", tag = "people",

@@ -8,6 +8,7 @@ mod files;
 mod sources;
 mod urls;
 
+use axum::Extension;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::HeaderMap;
@@ -15,6 +16,7 @@ use sha2::{Digest as _, Sha256};
 use state::Data;
 use state::changes::{ChangeStep, FeedEvent, FeedSettings, FeedSource, StockFeed};
 use state::limits::{DAY_MS, HOUR_MS, MINUTE_MS};
+use state::people::{AccessRequest, CredentialId};
 
 use super::changes::token;
 use super::imports::spool;
@@ -26,6 +28,7 @@ use base::clock::{now_ms, rfc3339};
 use files::FeedFile;
 pub(crate) use files::last_change;
 use model::OpenEnum;
+use model::access::TokenDetails;
 use model::changes::DryRun;
 use model::feeds::{FeedDefinition, FeedDetails, FeedResult, FeedStatus, MissingLevels};
 use model::page::ListPage;
@@ -187,6 +190,7 @@ fn settings(
     responses((status = 200, body = FeedDetails), (status = 422, body = Problem)))]
 pub(super) async fn put(
     State(admin): State<AdminApi>,
+    Extension(asker): Extension<TokenDetails>,
     Path(name): Path<String>,
     Json(request): Json<FeedDefinition>,
 ) -> Result<Json<FeedDetails>, Problem> {
@@ -200,7 +204,7 @@ pub(super) async fn put(
             outbound::feed::request(url.trim()).map_err(wrong)?;
             urls::seal(&admin, &name, url.trim()).await?
         }
-        (None, Some(source @ FeedSource::Upload(_))) if !request.new_secret => source,
+        (None, Some(source)) if source.accepts_uploads() && !request.new_secret => source,
         (None, _) => {
             let secret = super::random_id()?.replace('-', "");
             upload_path = Some(format!("{FEEDS}{name}/{secret}"));
@@ -210,6 +214,11 @@ pub(super) async fn put(
     admin
         .feed_event(&name, FeedEvent::Put(settings(&name, &request, source).map_err(wrong)?))
         .await?;
+    if upload_path.is_some() {
+        let created = AccessRequest::Created(CredentialId::Feed(name.clone()), None);
+        // The address already works, and an error would lose its secret.
+        let _ = crate::access::commit(&admin, Some(&asker.name), created).await;
+    }
     Ok(Json(FeedDetails { upload_path, ..admin.feed_details(&name)? }))
 }
 

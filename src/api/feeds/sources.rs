@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use state::changes::{FeedSettings, FeedSource, StockFeed};
 use state::limits::{CHANGE_KEEP_MS, DAY_MS, MINUTE_MS};
+use state::people::CredentialId;
 use subtle::ConstantTimeEq as _;
 use tokio::sync::watch;
 
@@ -53,6 +54,7 @@ async fn take_upload(
     let feed = admin.feed(name).ok().filter(is_right);
     let feed = feed.ok_or_else(|| Problem::missing("there is no feed with this address".into()))?;
     Caller::prove(&head.extensions);
+    admin.access.uses.record(CredentialId::Feed(name.into()));
     if !matches!(head.method, Method::POST | Method::PUT) {
         return Ok((
             StatusCode::METHOD_NOT_ALLOWED,

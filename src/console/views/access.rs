@@ -1,4 +1,4 @@
-//! The page `people/access`: all sessions, tokens, invitations and pairing codes.
+//! The page `people/access`: all sessions, tokens, invitations, pairing codes and upload addresses.
 
 use askama::Template;
 use serde::Deserialize;
@@ -35,6 +35,7 @@ fn label(entry: &AccessEntry) -> &str {
         Some(AccessKind::Invitation) => "Password link",
         Some(AccessKind::NodeInvitation) => "Server invitation",
         Some(AccessKind::Pairing) => "Pairing code",
+        Some(AccessKind::Feed) => "Feed upload address",
         None => entry.kind.name(),
     }
 }
@@ -47,6 +48,9 @@ fn consequence(entry: &AccessEntry) -> &'static str {
         Some(AccessKind::Token) => "Programs that use this token stop working at once.",
         Some(AccessKind::Pairing) => {
             "The shop's checkout is unprotected until you pair it with a new code."
+        }
+        Some(AccessKind::Feed) => {
+            "The feed receives no uploads until you set it up again. Its stock stays."
         }
         _ => "It stops working at once.",
     }

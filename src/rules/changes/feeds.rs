@@ -35,6 +35,15 @@ impl Engine {
         reply
     }
 
+    /// Ends the upload address of a feed. Its other settings and its status stay.
+    pub(crate) fn revoke_upload_address(&mut self, name: &str) {
+        if let Some(feed) = Arc::make_mut(&mut self.data.changes_mut().feeds).get_mut(name)
+            && feed.settings.source.accepts_uploads()
+        {
+            feed.settings.source = FeedSource::REVOKED;
+        }
+    }
+
     fn confirm_feed(&mut self, name: &str, now: Millis) {
         if self.before_0_4() {
             return;

@@ -1,4 +1,4 @@
-//! Records and revokes credentials: sessions, tokens, invitations and pairing codes.
+//! Records and revokes credentials: sessions, tokens, invitations, pairing codes and upload addresses.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -37,6 +37,11 @@ impl Data {
                 self.settings.contains_key(&format!("token.{name}"))
                     || record.used_at.is_some_and(|at| now < at + FILE_TOKEN_KEEP_MS)
             }
+            CredentialId::Feed(name) => self
+                .changes
+                .feeds()
+                .get(name.as_str())
+                .is_some_and(|feed| feed.settings.source.accepts_uploads()),
             // A revoked code must not work again if its channel is removed and added.
             CredentialId::Pairing(channel) => {
                 self.channels.contains_key(channel) || record.revoked_at.is_some()
@@ -53,6 +58,10 @@ impl Engine {
         let now = work.stamp.now;
         match request {
             AccessRequest::Created(id, file_token) => {
+                // A new upload address has the id of the one that it replaces.
+                if matches!(id, CredentialId::Feed(_)) {
+                    self.forget_credential(&id);
+                }
                 self.record_creator(work, id).file_token = file_token;
             }
             AccessRequest::Used(uses) => {
@@ -86,6 +95,7 @@ impl Engine {
             CredentialId::NodeInvitation(key) => {
                 self.trust_event(now, TrustEvent::Withdraw(key));
             }
+            CredentialId::Feed(name) => self.revoke_upload_address(&name),
             CredentialId::Pairing(_) => {
                 let record = self.credential_mut(id);
                 let revoked_at = Some(record.revoked_at.map_or(now, |at| now.max(at + 1)));

@@ -32,6 +32,17 @@ pub enum FeedSource {
     },
 }
 
+impl FeedSource {
+    /// A revoked upload address. No secret has this hash.
+    pub const REVOKED: Self = Self::Upload([0; 32]);
+
+    /// Returns true for an upload address that is not revoked.
+    #[must_use]
+    pub fn accepts_uploads(&self) -> bool {
+        matches!(self, Self::Upload(_)) && *self != Self::REVOKED
+    }
+}
+
 /// The settings of a feed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "independent options")]

@@ -93,6 +93,28 @@ async fn logins_and_tokens_take_their_invitations_with_them() {
     assert_eq!(open.1["items"], json!([]));
 }
 
+// A former supplier would still set the stock.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upload_address_is_listed_until_it_is_revoked() {
+    let cluster = Cluster::start(1, |_| ()).await;
+    let node = &cluster.nodes[0];
+    let upload = async |feed: &Value| {
+        let (path, file) = (feed["upload_path"].as_str().unwrap(), "sku,on_hand\nA,5\n".to_owned());
+        node.http.request(node.public(), "PUT", path, &[], file.into()).await.unwrap().status
+    };
+    let definition = json!({ "new_skus": true, "never_hold": true });
+    let first = send(node, "PUT", "/v1/feeds/north", &definition).await;
+    assert_eq!(upload(&first).await, 200);
+    let listed = entry(node, "north").await;
+    assert_eq!(listed["created_by"], node.get("/v1/token").await["name"]);
+    assert!(listed["last_used_at"].is_string(), "{listed}");
+    revoke(node, "north").await;
+    assert_eq!(upload(&first).await, 404);
+    run(&mut at(node, "access revoke feed.north")).ends(1, "no access has this id");
+    let second = send(node, "PUT", "/v1/feeds/north", &definition).await;
+    assert_eq!((upload(&first).await, upload(&second).await), (404, 200));
+}
+
 // A revoked token would work again, and nobody would know.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restore_names_the_access_that_it_brings_back() {
