@@ -194,8 +194,7 @@ impl Node {
             is_stopping: Arc::default(),
         };
         task::spawn_in(&tasks, stop().run_until_cancelled_owned(enter_cluster(admin.clone())));
-        let is_stopping = Arc::clone(&admin.is_stopping);
-        let signals = StopSignals::catch();
+        let (is_stopping, signals) = (Arc::clone(&admin.is_stopping), StopSignals::catch());
         let parts = NodeParts::start(admin.into(), clock, public, api, tasks.clone(), stop()).await;
         let follow = Arc::clone(&parts).follow_connections();
         task::spawn_in(&tasks, stop().run_until_cancelled_owned(follow));

@@ -275,8 +275,8 @@ impl Columns {
             );
         }
         found.retain(|_, columns| !columns.is_empty());
-        let named = requested.named.keys().copied().collect();
-        Self { line, names, keys, found, named, read_elsewhere: Vec::new(), shop }
+        let chosen = requested.named.keys().copied().collect();
+        Self { line, names, keys, found, named: chosen, read_elsewhere: Vec::new(), shop }
     }
 
     /// Returns true if it has a column of SKUs and another known one.

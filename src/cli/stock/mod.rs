@@ -360,10 +360,7 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
             record(&change.target, MovementInput { to_location: Some(to), ..transfer }).await?;
         }
         StockCommand::Count { change, as_of } => {
-            let index = match as_of {
-                Some(index) => index,
-                None => newest(&change).await?,
-            };
+            let index = if let Some(index) = as_of { index } else { newest(&change).await? };
             let count = MovementInput {
                 quantity: None,
                 count: Some(change.quantity),

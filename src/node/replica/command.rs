@@ -6,6 +6,7 @@ use state::{Command, Effects, Reply, Stamp, State};
 
 /// A command as a replica applies it.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "it is applied at once, and never stored")]
 pub enum LoggedCommand<'a> {
     /// A segment, which borrows from the entry.
     Segment(Segment<&'a str>),

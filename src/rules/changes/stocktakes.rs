@@ -55,20 +55,20 @@ impl Data {
     fn check_shelf(
         &self,
         stocktake: &Stocktake,
-        shelf: &ShelfCount,
+        count: &ShelfCount,
         now: Millis,
     ) -> Result<Id, String> {
-        let sku = self.stocktake_sku(&shelf.sku)?;
+        let sku = self.stocktake_sku(&count.sku)?;
         let times = now.saturating_sub(CHANGE_KEEP_MS)..=now.saturating_add(CLOCKS_APART_MS);
         if !self.is_countable(&sku) {
             Err(format!("{sku:?} has no stock of its own, so it cannot be counted"))
         } else if !stocktake.covers(&sku) {
             Err(format!("{sku:?} is not part of this stocktake"))
-        } else if !(0..=QUANTITY_MAX).contains(&shelf.units) {
+        } else if !(0..=QUANTITY_MAX).contains(&count.units) {
             Err(format!("the count of {sku:?} must be between 0 and {QUANTITY_MAX}"))
-        } else if shelf.at.is_some_and(|at| !times.contains(&at)) {
+        } else if count.at.is_some_and(|at| !times.contains(&at)) {
             Err(format!("the count of {sku:?} must be from the last 90 days"))
-        } else if shelf.if_counted == IfCounted::Reject
+        } else if count.if_counted == IfCounted::Reject
             && let Some(StocktakeCount { units, by, .. }) = stocktake.count_of(&sku)
         {
             let by = by.as_deref().unwrap_or("somebody");

@@ -47,11 +47,11 @@ pub struct StocktakeCount {
 
 impl StocktakeCount {
     /// Adds the units of another shelf.
-    pub fn add_shelf(&mut self, shelf: Self) {
-        self.units = self.units.saturating_add(shelf.units).min(QUANTITY_MAX);
-        self.at = self.at.min(shelf.at);
-        self.last_at = self.last_at.max(shelf.last_at);
-        self.by = shelf.by;
+    pub fn add_shelf(&mut self, other: Self) {
+        self.units = self.units.saturating_add(other.units).min(QUANTITY_MAX);
+        self.at = self.at.min(other.at);
+        self.last_at = self.last_at.max(other.last_at);
+        self.by = other.by;
     }
 }
 

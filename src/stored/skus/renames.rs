@@ -270,7 +270,9 @@ impl Command {
                 _ => {}
             },
             Command::Change { step: ChangeStep::ClassifyDocument(_, lines), .. } => {
-                lines.iter_mut().for_each(|line| update(&mut line.sku));
+                for line in lines {
+                    update(&mut line.sku);
+                }
             }
             Command::Change { step: ChangeStep::Document(command), .. } => {
                 command.lines.iter_mut().for_each(|line| update(&mut line.sku));

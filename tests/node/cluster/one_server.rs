@@ -20,11 +20,11 @@ async fn a_domain_is_all_that_setup_needs() {
     // This ACME server never responds.
     let acme = TcpListener::bind("127.0.0.1:0").unwrap();
     let directory = format!("https://{}/dir", acme.local_addr().unwrap());
-    let line = format!(
+    let words = format!(
         "setup --domain localhost --acme-directory {directory} --config etc/node.toml --data-dir data \
          --public-port {public} --admin-port {admin} --peer-port {peer}"
     );
-    let setup = || run(stockraft().args(line.split(' ')).current_dir(&machine.dir));
+    let setup = || run(stockraft().args(words.split(' ')).current_dir(&machine.dir));
     let blocker = TcpListener::bind(("127.0.0.1", public)).unwrap();
     setup().ends(1, "The domain needs port 443");
     drop(blocker);

@@ -40,8 +40,11 @@ async fn a_late_order_is_closed_short(node: &Node) {
     assert!(alerts().await.contains("goods_overdue"));
     let need = &node.get("/v1/reorder").await["items"][0];
     assert_eq!([&need["overdue"], &need["to_order"]], [48, 10]);
-    let note = "/v1/imports/receipt?reference=NOTE-7&dry_run=true";
-    assert_eq!(upload(node, note, "sku,arrived\nCUP,40\n").await["expected_by"], json!(["PO-1"]));
+    let preview = "/v1/imports/receipt?reference=NOTE-7&dry_run=true";
+    assert_eq!(
+        upload(node, preview, "sku,arrived\nCUP,40\n").await["expected_by"],
+        json!(["PO-1"])
+    );
 
     for (words, reason) in [
         ("stock document create po-1 CUP=1", "exists already"),
