@@ -73,3 +73,38 @@ async fn a_late_order_is_closed_short(node: &Node) {
     command("change undo last --yes").ends(0, "");
     assert_eq!(node.get("/v1/stock/CUP").await["incoming"], 8);
 }
+
+// The origin would get units that are back on its shelf, or that have arrived in place of ordered ones.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cancellation_returns_only_units_that_are_away() {
+    let cluster = Cluster::start(1, |_| ()).await;
+    let node = &cluster.nodes[0];
+    let command = |words: &str| run(&mut at(node, words));
+    upload(node, "/v1/imports/stock", "sku,on_hand\nMUG,100\nCUP,100\nJUG,100\nPOT,100\n").await;
+    let order = json!({ "id": "order", "kind": "incoming", "sku": "JUG", "quantity": 10, "location": "north", "reference": "T-JUG" });
+    send(node, "POST", "/v1/movements", &json!({ "movements": [order] })).await;
+    for (sku, then, on_shelf) in [
+        ("MUG", "stock adjust MUG 15 --reason back", 100),
+        ("CUP", "stock receive CUP 20 --reference NOTE-1", 100),
+        ("JUG", "stock receive JUG 20 --location north --reference T-JUG", 80),
+    ] {
+        command(&format!("stock transfer {sku} 20 --to north --reference T-{sku}")).ends(0, "");
+        command(then).ends(0, "");
+        let cancel = format!("stock document cancel T-{sku}");
+        command(&cancel).ends(1, "put back or delivered");
+        command(&format!("stock count {sku} {on_shelf}")).ends(0, "");
+        command(&cancel).ends(0, "Cancelled");
+        let stock = node.get(&format!("/v1/stock/{sku}")).await;
+        assert_eq!([&stock["on_hand"], &stock["incoming"]], [100, 0], "{sku}");
+    }
+
+    command("stock transfer POT 20 --to north --reference T-POT").ends(0, "");
+    command("stock adjust POT 15 --reason back").ends(0, "");
+    let adjustment = node.get("/v1/changes").await["items"][0]["id"].to_string();
+    command("stock document edit T-POT POT=14").ends(1, "put back or delivered");
+    command("stock document edit T-POT POT=15").ends(0, "5 units back");
+    command(&format!("change undo {adjustment} --yes")).ends(0, "");
+    command("stock receive POT 50 --reference NOTE-2").ends(0, "");
+    command("stock document cancel T-POT").ends(0, "15 units back");
+    assert_eq!(node.get("/v1/stock/POT").await["on_hand"], 150);
+}

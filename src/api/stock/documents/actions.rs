@@ -10,7 +10,7 @@ use state::limits::{NAME_LEN_MAX, RECEIPT_LINES_MAX};
 use state::{Data, Id, Key};
 
 use super::origins::departures;
-use super::{destinations, find, keeping_erp, master, missing};
+use super::{destinations, find, keeping_erp, master, missing, recalls};
 use crate::http::extract::{Json, RequestBody};
 use crate::http::propose::idempotency;
 use crate::imports::incoming::{act_as_receipt, fits_receipt};
@@ -125,6 +125,7 @@ fn plan(
         origin: origin.transpose()?,
         lines,
     };
+    recalls::check(data, history, document, &command)?;
     Ok((command, master(data, document).map(|erp| master_warning(&erp)).or(surplus)))
 }
 

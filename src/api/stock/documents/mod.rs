@@ -2,6 +2,7 @@
 
 pub(super) mod actions;
 pub(crate) mod origins;
+mod recalls;
 
 use std::collections::BTreeSet;
 use std::ops::Bound;

@@ -141,7 +141,8 @@ impl Data {
     }
 
     /// The incoming units of a SKU under a reference, at all locations.
-    pub(super) fn in_transit(&self, reference: &str, sku: &str) -> i64 {
+    #[must_use]
+    pub fn in_transit(&self, reference: &str, sku: &str) -> i64 {
         let levels = self.stock.get(sku).into_iter().flat_map(|stock| stock.levels.iter());
         let units = levels.filter_map(|(_, level)| level.incoming.get(reference).copied());
         units.fold(0, i64::saturating_add)
