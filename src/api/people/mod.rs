@@ -99,6 +99,15 @@ fn check_name(admin: &AdminApi, name: &str) -> Result<(), Problem> {
     Ok(())
 }
 
+/// Refuses a reset of the asker's own login. It needs no password, and somebody else may have found the open session.
+fn check_is_other(asker: &TokenDetails, name: &str) -> Result<(), Problem> {
+    if asker.role.is_some() && login(&asker.name) == login(name) {
+        let reason = "you cannot reset your own login: change it with your password, ask another owner, or use the server's command line";
+        return Err(Problem::forbidden(reason.into()));
+    }
+    Ok(())
+}
+
 /// Commits a request. Only those that manage people have an `asker`.
 async fn commit(
     admin: &AdminApi,
@@ -169,7 +178,7 @@ async fn invite(
 }
 
 /// Replaces the invitation of a person who has lost it, or their password. Their password, their sessions and the
-/// invitations that they made end at once.
+/// invitations that they made end at once. Their own session cannot do this.
 #[utoipa::path(post, path = "/v1/users/{name}/invitation", operation_id = "reset_user", tag = "people",
     params(("name" = String, Path)), responses((status = 200, body = UserInvitation)))]
 async fn invite_again(
@@ -177,6 +186,7 @@ async fn invite_again(
     Extension(asker): Extension<TokenDetails>,
     Path(name): Path<String>,
 ) -> Result<Json<UserInvitation>, Problem> {
+    check_is_other(&asker, &name)?;
     let (invitation, hash) = invitation(&admin, Some(&name))?;
     commit(&admin, Some(&asker), PeopleRequest::InviteAgain(name, hash)).await?;
     invitations::bind(&admin, &asker.name, CredentialId::Invitation(hash)).await?;

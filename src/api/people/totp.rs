@@ -9,7 +9,7 @@ use otpauth::TOTP;
 use state::Millis;
 use state::people::{OneTimeCode, PeopleRejection, PeopleRequest, SecondFactor};
 
-use super::{commit, sessions};
+use super::{check_is_other, commit, sessions};
 use crate::http::extract::{Json, Path};
 use crate::http::{access, view};
 use crate::{AdminApi, Problem, random_id};
@@ -175,7 +175,7 @@ pub(super) async fn disable(
     Ok(view::DONE)
 }
 
-/// Turns off two-step sign-in for a person who has lost their phone, and ends all their sessions.
+/// Turns off two-step sign-in for a person who has lost their phone, and ends all their sessions. Their own session cannot do this.
 #[utoipa::path(delete, path = "/v1/users/{name}/totp", operation_id = "reset_totp", tag = "people",
     params(("name" = String, Path)), responses((status = 200, body = Confirmation)))]
 pub(super) async fn reset(
@@ -183,6 +183,7 @@ pub(super) async fn reset(
     Extension(asker): Extension<TokenDetails>,
     Path(name): Path<String>,
 ) -> Result<Json<Confirmation>, Problem> {
+    check_is_other(&asker, &name)?;
     let request = PeopleRequest::SetSecondFactor { name, factor: None, session: None };
     commit(&admin, Some(&asker), request).await?;
     Ok(view::DONE)

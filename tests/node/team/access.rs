@@ -66,7 +66,7 @@ async fn logins_and_tokens_take_their_invitations_with_them() {
     let node = &cluster.nodes[0];
     let lost = accept(node, "Ann", &invite(node, TOKEN, "Ann").await).await.unwrap();
     let spare = invite(node, &lost, "Bob").await;
-    let (_, reset) = send_as(node, &lost, "POST", "/v1/users/ann/invitation", Value::Null).await;
+    let (_, reset) = send_as(node, TOKEN, "POST", "/v1/users/ann/invitation", Value::Null).await;
     assert!(!accepts(node, &lost).await);
     let old = json!({ "name": "Ann", "password": PASSWORD });
     assert_eq!(send_as(node, "", "POST", "/v1/session", old).await.0, 401);

@@ -121,3 +121,19 @@ async fn a_new_password_or_a_totp_reset_ends_sessions_and_invitations() {
     assert!(!accepts(node, &laptop).await);
     assert_eq!(accept(node, "Cy", &link).await.0, 409);
 }
+
+// The finder of an open session would replace its password and its app without knowing either.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_cannot_reset_its_own_login() {
+    let cluster = Cluster::start(1, |_| ()).await;
+    let node = &cluster.nodes[0];
+    let (ann, bob) = (join(node, "Ann", "owner").await, join(node, "Bob", "owner").await);
+    for (session, status) in [(&ann, 403), (&bob, 200)] {
+        for (method, path) in
+            [("POST", "/v1/users/aNN/invitation"), ("DELETE", "/v1/users/ann/totp")]
+        {
+            assert_eq!(send_as(node, session, method, path, Value::Null).await.0, status, "{path}");
+        }
+        assert_eq!(accepts(node, &ann).await, status == 403);
+    }
+}
