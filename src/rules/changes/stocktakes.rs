@@ -51,6 +51,38 @@ impl Data {
         }
     }
 
+    fn is_stocktake_over(&self, stocktake: &Stocktake) -> bool {
+        matches!(
+            self.changes.stage_of(stocktake),
+            StocktakeStage::Applied | StocktakeStage::Cancelled
+        )
+    }
+
+    /// The other open stocktakes of a stocktake's location.
+    fn stocktakes_beside<'a>(&'a self, own: &'a Stocktake) -> impl Iterator<Item = &'a Stocktake> {
+        self.changes.stocktakes.values().filter(move |&other| {
+            !core::ptr::eq(other, own)
+                && other.location == own.location
+                && !self.is_stocktake_over(other)
+        })
+    }
+
+    /// Returns true if another open stocktake covers one of its levels. The later count would replace the other without a question.
+    fn overlaps_open_stocktake(&self, own: &Stocktake) -> bool {
+        self.stocktakes_beside(own)
+            .any(|other| !own.is_selection || own.lines.iter().any(|(sku, _)| other.covers(sku)))
+    }
+
+    /// Returns true if the undo of a change would reopen a stocktake that overlaps an open one.
+    pub(super) fn reopens_overlapping_stocktake(&self, change: u64) -> bool {
+        let mut all = self.changes.stocktakes.values();
+        all.any(|own| {
+            own.change == Some(change)
+                && self.is_stocktake_over(own)
+                && self.overlaps_open_stocktake(own)
+        })
+    }
+
     /// Checks a count, and returns its SKU.
     fn check_shelf(
         &self,
@@ -64,6 +96,9 @@ impl Data {
             Err(format!("{sku:?} has no stock of its own, so it cannot be counted"))
         } else if !stocktake.covers(&sku) {
             Err(format!("{sku:?} is not part of this stocktake"))
+        } else if self.stocktakes_beside(stocktake).any(|other| other.count_of(&sku).is_some()) {
+            // A merge can put one SKU into two selections.
+            Err(format!("{sku:?} has a count in another open stocktake: add to it there"))
         } else if !(0..=QUANTITY_MAX).contains(&count.units) {
             Err(format!("the count of {sku:?} must be between 0 and {QUANTITY_MAX}"))
         } else if count.at.is_some_and(|at| !times.contains(&at)) {
@@ -153,25 +188,15 @@ impl Engine {
         if new.is_selection && new.lines.is_empty() {
             return Err("none of these products has stock of its own".into());
         }
-        let has_ended = |other: &Stocktake| {
-            matches!(
-                data.changes.stage_of(other),
-                StocktakeStage::Applied | StocktakeStage::Cancelled
-            )
-        };
-        // With two stocktakes of one level, the later count would replace the other without a question.
-        let overlaps = |other: &Stocktake| {
-            other.location == location
-                && (!new.is_selection || new.lines.iter().any(|(sku, _)| other.covers(sku)))
-        };
         let all = &data.changes.stocktakes;
-        if all.values().any(|other| !has_ended(other) && overlaps(other)) {
+        if data.overlaps_open_stocktake(&new) {
             return Err(format!(
                 "an open stocktake at {location:?} has some of these products: join it, or end it first"
             ));
         }
         if all.len() >= STOCKTAKES_MAX {
-            let oldest = all.iter().find_map(|(id, other)| has_ended(other).then_some(*id));
+            let oldest =
+                all.iter().find_map(|(id, other)| data.is_stocktake_over(other).then_some(*id));
             let oldest = oldest.ok_or("too many stocktakes are open: apply or cancel one")?;
             Arc::make_mut(&mut self.data.changes_mut().stocktakes).remove(&oldest);
         }

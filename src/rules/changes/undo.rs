@@ -51,6 +51,10 @@ impl Engine {
 
     /// Begins an undo. A second request for it changes nothing.
     pub(super) fn begin_undo(&mut self, work: &mut Work, id: u64) -> Reply {
+        if self.data.reopens_overlapping_stocktake(id) {
+            let reason = "the undo would reopen this stocktake, and an open stocktake has some of its products: apply or cancel that first";
+            return Reply::Rejected(reason.into());
+        }
         let changes = self.data.changes_mut();
         let Some(change) = changes.by_id.get(&id) else {
             return Reply::Rejected(alloc::format!("there is no change {id}"));

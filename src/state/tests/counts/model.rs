@@ -177,10 +177,7 @@ impl Story {
         let is_applied_early = self.wrong_counts + 1 < LEVEL_COUNTS_MAX;
         self.wrong_counts += usize::from(is_applied_early);
         let mistake = is_applied_early.then(|| self.ledger.apply_stocktake(id));
-        self.after(delay, move |story| {
-            if let Some(change) = mistake {
-                story.ledger.undo(change);
-            }
+        let finish = move |story: &mut Self| {
             // A merge makes its SKUs uncounted.
             if sku == "CUP" || story.merged_at.is_none_or(|merged| merged < at) {
                 save(story, units - 40, IfCounted::Replace);
@@ -190,6 +187,18 @@ impl Story {
                 }
             }
             story.ledger.apply_stocktake(id);
+        };
+        self.reopen_after(delay, mistake, Box::new(finish));
+    }
+
+    /// Undoes the change of a stocktake, if it has one, as soon as no other is in the way. Then finishes it.
+    fn reopen_after(&mut self, steps: usize, mistake: Option<u64>, finish: Pending) {
+        self.after(steps, move |story| {
+            if mistake.is_none_or(|change| story.ledger.reopen_stocktake(change)) {
+                finish(story);
+            } else {
+                story.reopen_after(1, mistake, finish);
+            }
         });
     }
 

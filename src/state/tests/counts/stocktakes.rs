@@ -65,6 +65,14 @@ impl Warehouse {
         Command::Change { step: ChangeStep::ApplyStocktake(approval, header), token: None }
     }
 
+    /// Undoes the change of a stocktake. Returns false if an open one is in the way.
+    pub(super) fn reopen_stocktake(&mut self, change: u64) -> bool {
+        let undo = Command::Change { step: ChangeStep::Undo(change), token: None };
+        let Reply::Rejected(reason) = self.try_apply(undo) else { return true };
+        assert!(reason.contains("an open stocktake"), "{reason}");
+        false
+    }
+
     /// Applies the counts as a node does, and returns the change.
     pub(super) fn apply_stocktake(&mut self, id: u64) -> u64 {
         let Reply::Begun { change } = self.apply(self.approval(id)) else { panic!("not begun") };
@@ -165,6 +173,35 @@ fn a_stocktake_is_applied_once_and_as_reviewed() {
     assert!(team.count(&[("CUP", 1)], Reject).is_err());
     assert_eq!([team.apply(), team.apply()], [interrupted; 2]);
     assert_eq!((team.stage(), team.on_hand()), (StocktakeStage::Applied, [100, OPENING, OPENING]));
+}
+
+// The later of two counts would win without the question "add or replace".
+#[test]
+fn an_undo_reopens_no_stocktake_that_overlaps_an_open_one() {
+    let mut team = Team::open(&["MUG"]);
+    team.count(&[("MUG", 60)], Reject).unwrap();
+    let change = team.apply();
+    team.ask(opening(&[])).unwrap();
+    let newer = team.ledger.node.index;
+    assert!(!team.ledger.reopen_stocktake(change));
+    assert_eq!((team.stage(), team.on_hand()[0]), (StocktakeStage::Applied, 60));
+    team.ask(StocktakeRequest::Cancel { stocktake: newer }).unwrap();
+    team.ask(opening(&["CUP"])).unwrap();
+    assert!(team.ledger.reopen_stocktake(change));
+    assert_eq!((team.stage(), team.on_hand()[0]), (StocktakeStage::Open, OPENING));
+}
+
+// Each team would count its own shelf of the merged SKU, and one count would replace the other.
+#[test]
+fn a_merged_sku_is_counted_in_only_one_stocktake() {
+    let mut team = Team::open(&["MUG"]);
+    team.ask(opening(&["TWIN"])).unwrap();
+    let other = team.ledger.node.index;
+    team.ledger.merge("TWIN", "MUG");
+    team.count(&[("MUG", 60)], Reject).unwrap();
+    team.id = other;
+    let error = team.count(&[("MUG", 40)], Reject).unwrap_err();
+    assert!(error.contains("another open stocktake"), "{error}");
 }
 
 // The team's counts would vanish, or be shown as applied.

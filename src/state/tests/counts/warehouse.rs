@@ -46,9 +46,14 @@ impl Warehouse {
     }
 
     pub(super) fn apply(&mut self, command: Command) -> Reply {
+        let reply = self.try_apply(command);
+        assert!(!matches!(reply, Reply::Rejected(_)), "{reply:?}");
+        reply
+    }
+
+    pub(super) fn try_apply(&mut self, command: Command) -> Reply {
         self.node.now += 1;
         let (reply, effects) = self.node.apply(command);
-        assert!(!matches!(reply, Reply::Rejected(_)), "{reply:?}");
         self.history.extend(effects.movements.into_iter().map(|line| (self.node.index, line)));
         reply
     }
