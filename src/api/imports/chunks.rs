@@ -316,7 +316,9 @@ impl Chunks {
             } else {
                 String::new()
             };
-            return Err(format!("stale: {sku:?} was counted later, at {}{fix}", rfc3339(count.at)));
+            let past = if at.is_some() { "; past stock values omit this count too" } else { "" };
+            let time = rfc3339(count.at);
+            return Err(format!("stale: {sku:?} was counted later, at {time}{fix}{past}"));
         }
         let key = (sku.clone(), location.clone());
         let is_later = |movement: &&LaterMovement| {

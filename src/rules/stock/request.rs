@@ -11,6 +11,7 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use crate::changes::later_than;
 use crate::collections::dedup::{KeyMeaning, Seen};
 use crate::command::reply::{RequestOutcome, RequestRejection};
 use crate::command::{MovementRequest, Movements, StockCount};
@@ -266,6 +267,7 @@ impl Engine {
             None if self.corrects_incoming(request) => request.quantity,
             None => return Err(MovementRejection::Quantity.reason().into()),
         };
+        self.check_count_time(request)?;
         if let Some(channel) = &request.channel
             && !self.data.channels.contains_key(channel)
         {
@@ -299,6 +301,19 @@ impl Engine {
             }
         }
         Ok(ValidRequest { quantity, parts })
+    }
+
+    /// Refuses a count that is dated before a standing one. It would replace that, and date the difference back.
+    fn check_count_time(&self, request: &MovementRequest) -> Result<(), String> {
+        if self.before_0_5() || request.count.is_none() || request.occurred_ms.is_none() {
+            return Ok(());
+        }
+        let at = later_than(request.occurred_ms, Millis::MAX);
+        let newest = self.data.standing_count(&request.sku, &request.location);
+        if newest.is_some_and(|count| count.at > at) {
+            return Err("stale: it was counted later; past stock values omit this count too".into());
+        }
+        Ok(())
     }
 
     /// Returns true if a request changes the announced units, in either direction.

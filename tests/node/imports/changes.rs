@@ -130,7 +130,7 @@ async fn a_level_has_a_time() {
         "stock import FILE",
         &format!("sku,on_hand,counted_at\nMUG,1,{}\n", ago(600)),
     );
-    assert_says(&older.err, &[":2: stale: \"MUG\" was counted later"]);
+    assert_says(&older.err, &[":2: stale: \"MUG\" was counted later", "past stock values omit"]);
     // A shop's quantity lacks the units that are sold and not shipped.
     book("sale", "MUG", 3, 0).await;
     sent(node, "stock import FILE", "ID,Type,SKU,In stock?,Stock\n1,simple,MUG,1,4\n");

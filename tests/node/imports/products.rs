@@ -121,6 +121,20 @@ async fn a_past_value_has_the_counts_and_costs_of_its_day() {
     assert_eq!(node.get("/v1/report/value").await["units"], 75);
 }
 
+// The older count would replace the newer one, and their difference would change the past value.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_single_count_behind_a_newer_one_is_refused() {
+    let cluster = stocked().await;
+    let node = &cluster.nodes[0];
+    let time = base::clock::rfc3339(base::clock::now_ms() - 2 * state::limits::DAY_MS);
+    let stock = node.get("/v1/stock/L").await;
+    let count = json!({ "id": "late", "kind": "adjustment", "sku": "L", "count": 30, "as_of": stock["as_of"]["index"], "occurred_at": time });
+    let response = node.post("/v1/movements", &json!({ "movements": [count] })).await.text();
+    assert!(response.contains("past stock values omit"), "{response}");
+    assert_eq!(product(node, "L").await[2], 5);
+    assert_eq!(node.get(&format!("/v1/report/value?day={}", &time[..10])).await["units"], 0);
+}
+
 // A cost file would be refused, or a count under an unknown heading would seem to be imported.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_of_details_alone_needs_no_option() {

@@ -21,7 +21,7 @@ use model::stocktakes::{
 use node::replica::Frozen;
 use node::replica::history::History;
 
-const OVERRULED: &str = "a later count outside this stocktake stands, so this one is left out";
+const OVERRULED: &str = "a later count outside this stocktake stands, so this one is left out, also of past stock values";
 const MOVED_BETWEEN: &str =
     "goods moved between its counts, so the sum may be wrong: count all of it again, and replace";
 
