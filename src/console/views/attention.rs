@@ -324,6 +324,10 @@ async fn close_order(visit: &Visit) -> Outcome {
         outcome: OpenEnum<ClosingOutcome>,
     }
     let Input { channel, order, outcome } = visit.input()?;
+    if !visit.has("sure") {
+        let question = format!("Close the order as {outcome}? This cannot be undone.");
+        return Err(Rejection::new(question).offer("Close it for good", visit.repeat_url("sure")));
+    }
     let done = Done::new(format!("The order is closed as {outcome}."));
     visit.call(calls::close_order(&channel, &order, &OrderClosing { outcome })).await?;
     Ok(done.into())

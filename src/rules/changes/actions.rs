@@ -28,6 +28,9 @@ const NAMED_EFFECTS_MAX: u64 = 5;
 /// The verb of an action that creates a SKU.
 const ADDED: &str = "Added";
 
+/// The rows that undo an effect, or the reason why it is permanent.
+type UndoRows = Result<Vec<UndoRow>, &'static str>;
+
 /// The effect of a request on one SKU or order.
 struct Effect {
     kind: ChangeKind,
@@ -35,12 +38,11 @@ struct Effect {
     /// The object of a name for several such effects.
     plural: &'static str,
     summary: String,
-    /// `None` if the effect cannot be undone.
-    undo: Option<Vec<UndoRow>>,
+    undo: UndoRows,
 }
 
 impl Effect {
-    fn new(verb: &str, object: &str, summary: String, undo: Option<Vec<UndoRow>>) -> Self {
+    fn new(verb: &str, object: &str, summary: String, undo: UndoRows) -> Self {
         let name = ActionName { verb: verb.into(), object: object.into() };
         Self { kind: ChangeKind::Movements, name, plural: "several products", summary, undo }
     }
@@ -62,6 +64,11 @@ impl Effect {
             NAMED_EFFECTS_MAX => header.summary.push_str("; and more"),
             _ => {}
         }
+        if let Err(reason) = self.undo
+            && !header.summary.contains(reason)
+        {
+            header.summary.extend([" (no undo, because ", reason, ")"]);
+        }
         // The kind decides who may undo the change, and edits of SKUs and links need the wider scope.
         if !matches!(header.kind, ChangeKind::Skus | ChangeKind::Listings) {
             header.kind = self.kind;
@@ -72,7 +79,7 @@ impl Effect {
 }
 
 /// The effect of a movement that is no count.
-fn movement_effect(request: &MovementRequest, undo: Option<Vec<UndoRow>>) -> Effect {
+fn movement_effect(request: &MovementRequest, undo: UndoRows) -> Effect {
     let MovementRequest { kind, sku, quantity, location, to_location, .. } = request;
     let verb = match kind {
         MovementKind::Receipt => "Received",
@@ -118,7 +125,7 @@ fn edit_effect(sku: &str, settings: &SkuSettings, is_new: bool) -> Effect {
         edit.is_archived.map(|is| if is { "archived" } else { "offered again" }),
     ];
     let summary = format!("{sku}: {}", fields.into_iter().flatten().collect::<Vec<_>>().join(", "));
-    Effect { kind: ChangeKind::Skus, ..Effect::new(verb, sku, summary, None) }
+    Effect { kind: ChangeKind::Skus, ..Effect::new(verb, sku, summary, Ok(Vec::new())) }
 }
 
 impl Engine {
@@ -138,7 +145,7 @@ impl Engine {
                     let summary = format!("{sku}: unlinked in {channel}");
                     Effect {
                         kind: ChangeKind::Listings,
-                        ..Effect::new("Unlinked", &sku, summary, Some(alloc::vec![row]))
+                        ..Effect::new("Unlinked", &sku, summary, Ok(alloc::vec![row]))
                     }
                 };
                 let ended = self.unlink_for_change(work, &channel, ids, abandon);
@@ -163,7 +170,7 @@ impl Engine {
         if effects.is_empty() {
             return;
         }
-        let is_final = effects.iter().any(|effect| effect.undo.is_none());
+        let is_final = effects.iter().any(|effect| effect.undo.is_err());
         let mut rows = effects.iter().flat_map(|effect| effect.undo.iter().flatten());
         let has_count = rows.any(|row| matches!(row, UndoRow::Count { .. }));
         if has_count && let [count] = effects.as_mut_slice() {
@@ -240,12 +247,12 @@ impl Engine {
                 previous: before.count,
             };
             let summary = format!("{sku}: {} → {} at {location}", before.on_hand, after.on_hand);
-            Effect::new("Counted", sku, summary, Some(alloc::vec![row]))
+            Effect::new("Counted", sku, summary, Ok(alloc::vec![row]))
         } else {
             // An undo follows the movements, which have whole units.
             let is_whole = self.data.kits.recipe(sku).iter().all(|(_, each)| each.is_whole());
             let undo = is_whole.then(|| self.rows_of_movements(work, first, Some(request.key)));
-            movement_effect(request, undo)
+            movement_effect(request, undo.ok_or("the bundle takes fractions of its parts"))
         });
         outcome
     }
@@ -261,7 +268,7 @@ impl Engine {
         let mut effect = edit_effect(sku, &settings, before.is_none());
         let SkuSettings { listings, more, escrow, backorder, .. } = &settings;
         if listings.is_some() || more.is_some() || escrow.is_some() || backorder.is_some() {
-            // Undo rows do not hold these settings.
+            effect.undo = Err("earlier listings, backorder limits and quotas are not kept");
             return match self.map(work, sku, settings) {
                 Reply::Rejected(reason) => Err(reason),
                 _ => Ok(Some(effect)),
@@ -289,7 +296,7 @@ impl Engine {
         if undo.is_empty() {
             return Ok(None);
         }
-        effect.undo = Some(undo);
+        effect.undo = Ok(undo);
         Ok(Some(effect))
     }
 
@@ -307,9 +314,14 @@ impl Engine {
         let summary = format!("{from} is now {into}");
         let effect = if request.is_rename {
             let row = UndoRow::Renamed { from: from.clone(), into };
-            Effect::new("Renamed", &from, summary, Some(alloc::vec![row]))
+            Effect::new("Renamed", &from, summary, Ok(alloc::vec![row]))
         } else {
-            Effect::new("Merged", &from, summary, None)
+            Effect::new(
+                "Merged",
+                &from,
+                summary,
+                Err("merged stock and orders cannot be told apart"),
+            )
         };
         Ok(Some(Effect { kind: ChangeKind::Skus, ..effect }))
     }
@@ -334,14 +346,15 @@ impl Engine {
         );
         let taken = TakenReturn { order, goods, movements: movements.collect() };
         let row = UndoRow::Returned(Box::new(taken));
-        Ok(Effect::new("Returned", &sku, summary, Some(alloc::vec![row])))
+        Ok(Effect::new("Returned", &sku, summary, Ok(alloc::vec![row])))
     }
 
     fn close_in_action(&mut self, work: &mut Work, request: &CloseOrder) -> Result<Effect, String> {
         self.close_order(work, request)?;
         let order = self.order_label(&OrderId::new(&request.channel, &request.order));
         let summary = format!("{order}: {}", request.outcome.name());
-        Ok(Effect { plural: "several orders", ..Effect::new("Closed", &order, summary, None) })
+        let undo = Err("only a report of its shop changes a closed order");
+        Ok(Effect { plural: "several orders", ..Effect::new("Closed", &order, summary, undo) })
     }
 
     fn order_label(&self, id: &OrderId) -> String {

@@ -140,6 +140,8 @@ fn a_rename_is_undone_and_a_merge_is_only_listed() {
     let merged = act(&mut node, "a", merge("MUG", "CUP", false));
     assert_eq!(names(&node), ["Received MUG", "Renamed MUG", "Merged MUG"]);
     assert!(matches!(undo(&mut node, merged), Reply::Rejected(_)));
+    let summary = &node.state.data().changes.by_id()[&merged].header.summary;
+    assert!(summary.contains("no undo, because merged stock"), "{summary}");
     undo(&mut node, received);
     assert_eq!(on_hand(&node, "CUP", "main"), 100);
 }
