@@ -89,13 +89,7 @@ pub(super) fn drift_cause(level: &Level, compared: &Comparison, units: i64) -> S
 }
 
 /// The change of a level when an ERP becomes its master, unless that is none.
-pub(crate) fn coming_change(data: &Data, level: &Level) -> Option<i64> {
-    let erp = data.channels.get(level.compared.as_ref()?.channel.as_str())?;
-    let units = (level.exact_on_hand() + level.change_by_master(erp)).floor() - level.on_hand;
-    (units != 0 && !erp.definition.pushes).then_some(units)
-}
-
-/// The same with the shipments of known orders, which stay deducted. Only the live state has the index that finds them.
+/// Only the live state has the index that finds its pending shipments.
 pub(crate) fn upgrade_change(
     admin: &AdminApi,
     sku: &str,

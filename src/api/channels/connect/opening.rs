@@ -15,7 +15,6 @@ use state::links::names::ItemId;
 use state::stock::Stock;
 use state::{Command, Data, Id};
 
-use crate::channels::erp::coming_change;
 use crate::http::extract::{Json, Path, Query};
 use crate::http::view::count;
 use crate::{AdminApi, Problem, imports};
@@ -203,6 +202,7 @@ pub(super) async fn get(
 ) -> Result<Json<OpeningDetails>, Problem> {
     let channel = ready(&admin, &name)?;
     let is_master = becomes_master(&admin, &channel);
+    let live = admin.clone();
     let details = admin.read_state(move |frozen, _| {
         let shows_ledger = shows_ledger(&frozen.data, &name, &channel);
         let mut details = OpeningDetails { shows_ledger, ..OpeningDetails::default() };
@@ -217,9 +217,10 @@ pub(super) async fn get(
         details.unknown_skus = unknown.by_ref().take(NAMED_MAX).map(ToString::to_string).collect();
         details.unknown = count(details.unknown_skus.len() + unknown.count());
         details.different = count(details.differences.len());
-        let levels =
-            details.differences.iter().filter_map(|row| frozen.data.level(&row.sku, &row.location));
-        let changes = levels.filter_map(|level| coming_change(&frozen.data, &level));
+        let changes = details
+            .differences
+            .iter()
+            .filter_map(|row| live.read().state().first_reading_change(&row.sku, &row.location));
         let replaced = is_master.then(|| count(changes.count()));
         details.replaced = replaced;
         details.differences.sort_by_cached_key(|level| {
