@@ -91,7 +91,7 @@ async fn each_role_is_refused_each_other_operation() {
     let node = &cluster.nodes[0];
     let of_own_login = "sign_out prepare_totp enable_totp disable_totp";
     let of_warehouse = "book_movements read_layout import_stock import_receipt receive_incoming take_return undo_change \
-        open_stocktake save_counts clear_count apply_stocktake cancel_stocktake";
+        open_stocktake save_counts clear_count apply_stocktake cancel_stocktake act_on_document";
     let (api, mut session) = (node.get("/openapi.json").await, String::new());
     for role in ["viewer", "manager", "warehouse"] {
         session = join(node, role, role).await;
