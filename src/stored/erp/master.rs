@@ -153,16 +153,4 @@ impl Level {
     pub fn followed(&self) -> Option<Followed> {
         self.compared.as_ref()?.followed
     }
-
-    /// The change of the stock on hand when the level begins to follow its ERP, as of the last poll.
-    #[must_use]
-    pub fn change_by_master(&self, erp: &Channel) -> Amount {
-        let compared = self.compared.clone().filter(|compared| compared.followed.is_none());
-        compared.map_or(Amount::ZERO, |mut compared| {
-            let since = compared.since;
-            compared.others.retain(|other| other.at <= since);
-            compared.begin_following(erp);
-            compared.difference() + compared.offset()
-        })
-    }
 }
