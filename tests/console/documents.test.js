@@ -38,6 +38,8 @@ test("a transfer of too many units is corrected, cancelled by mistake, and recei
 test("a late order is listed, offered for its delivery note, and closed short", async () => {
   await node.api("PUT", "/v1/skus/SIM-001", { low_at: 120 });
   await node.run("stock", "document", "create", "PO-2", "SIM-001=48", "--due", "2020-01-31");
+  await page.goto("attention");
+  await sees(page, /The goods of .?PO-2.? are overdue/);
   await page.goto("reorder");
   await sees(page, "48 overdue");
   await page.goto("receive");
@@ -52,4 +54,20 @@ test("a late order is listed, offered for its delivery note, and closed short", 
   await sees(page, "8 units no longer expected");
   assert.deepEqual([await incoming(), await button("All arrived").count()], [0, 0]);
   await shop.shows({ "SIM-001": 135 });
+});
+
+test("a transfer ends when its rest is received back at the origin", async () => {
+  await node.run("stock", "transfer", "SIM-001", "50", "--to", "north", "--reference", "T-2");
+  await shop.shows({ "SIM-001": 85 });
+  for (const [location, units] of [["north", 5], ["main", 45]]) {
+    await page.goto("receive?reference=T-2");
+    await page.locator("select[name=location]").selectOption(location);
+    await page.getByLabel("List").fill(`SIM-001 ${units}`);
+    await button("Show the differences").click();
+    await button("Apply").click();
+    await sees(page, "Applied:");
+  }
+  await shop.shows({ "SIM-001": 130 });
+  await sees(page, /\b0 units on the way/);
+  assert.deepEqual([await incoming(), await button("All arrived").count()], [0, 0]);
 });

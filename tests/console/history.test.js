@@ -1,17 +1,27 @@
 // Promise: a person's edits are listed under Changes with plain names, and are undone there while sales go on.
 import assert from "node:assert/strict";
-import { after, test } from "node:test";
-import { Node, Shop, inspect, open, sees, stop } from "./world.js";
+import { after, before, test } from "node:test";
+import { Node, Shop, eventually, inspect, open, sees, stop } from "./world.js";
 
+let node, shop, page;
+const press = (name) => page.getByRole("button", { name, exact: true }).click();
+
+async function undo(name) {
+  await page.goto("changes");
+  await page.getByRole("link", { name }).click();
+  await page.waitForLoadState();
+  await press("Undo this change");
+}
+
+before(async () => {
+  node = await Node.found(`ledger = { locations = ["main", "north"] }`);
+  shop = await Shop.start("woocommerce", "--items", "2", "--quantity", "20");
+  await shop.connect(node);
+  page = await open(node);
+});
 after(stop);
 
 test("quantities and a reorder point are undone together, after a sale", async () => {
-  const node = await Node.found();
-  const shop = await Shop.start("woocommerce", "--items", "2", "--quantity", "20");
-  await shop.connect(node);
-  const page = await open(node);
-  const press = (name) => page.getByRole("button", { name, exact: true }).click();
-
   await page.goto("stock/edit?sku=SIM-001&sku=SIM-002");
   await page.getByLabel("On hand of SIM-001").fill("12");
   await page.getByLabel("On hand of SIM-002").fill("+5");
@@ -33,4 +43,27 @@ test("quantities and a reorder point are undone together, after a sale", async (
   await sees(page, "Undone: Edited several products");
   assert.doesNotMatch(await page.locator("#history").innerText(), /change \d|\bimport\b/i);
   await inspect(page, "sku-history");
+});
+
+test("a transfer is undone", async () => {
+  await page.goto("stock/transfer?sku=SIM-002");
+  await page.getByLabel("Units of SIM-002").fill("6");
+  await press("Send the transfer");
+  await shop.shows({ "SIM-002": 14 });
+  await undo(/^Transferred/);
+  await shop.shows({ "SIM-002": 20 });
+  assert.equal((await node.api("GET", "/v1/stock/SIM-002")).incoming, 0);
+});
+
+test("a return is undone", async () => {
+  shop.type("ship");
+  await eventually(async () => assert.equal((await node.api("GET", "/v1/stock/SIM-001")).on_hand, 18));
+  await page.goto("orders");
+  await page.locator("tbody th a").click();
+  await page.waitForLoadState();
+  await page.getByLabel("Sellable").fill("2");
+  await press("Take the return");
+  await shop.shows({ "SIM-001": 20 });
+  await undo(/return/i);
+  await shop.shows({ "SIM-001": 18 });
 });

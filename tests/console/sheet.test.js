@@ -13,6 +13,12 @@ test("a sheet sets quantities and costs, and discontinued products stay on sale"
   const press = (name) => page.getByRole("button", { name, exact: true }).click();
   await node.api("POST", "/v1/imports/products", "sku,name,reorder point\nSIM-001,Small tee,50\nSIM-002,Large tee,50\n");
 
+  await page.goto("overview");
+  await page.getByRole("link", { name: "upload a file" }).click();
+  await page.waitForLoadState();
+  await page.getByLabel("Upload a file").setInputFiles(file("costs.csv", "SKU,Cost\nSIM-001,3\n"));
+  await sees(page, "Cost – 3.00");
+
   await page.goto("changes");
   await page.getByLabel("Upload a file").setInputFiles(file("tees.csv", "SKU,Title,On hand,Cost\nSIM-001,Tee,18,4.20\nSIM-002,Tee,,5\n"));
   await sees(page, /Cost – 4\.20 .*Cost – 5\.00/);
@@ -35,6 +41,7 @@ test("a sheet sets quantities and costs, and discontinued products stay on sale"
   await page.getByLabel("Upload a file").setInputFiles(file("stock.xlsx", readFileSync(await download.path())));
   const rows = await page.getByRole("region", { name: "The first rows" }).innerText();
   assert.ok(rows.includes("Large tee") && !rows.includes("Small tee"), rows);
+  for (const column of [/barcode/i, /cost/i, /reorder.point/i]) assert.match(rows, column);
 
   await page.goto("stock/edit?sku=SIM-001&sku=SIM-002");
   await press("Discontinue all");

@@ -1,7 +1,7 @@
 // Promise: two people count one product on two shelves while the shop sells, and the shop ends with the sum.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { Node, Shop, TOKENS, inspect, open, sees, stop } from "./world.js";
+import { Node, Shop, TOKENS, file, inspect, open, sees, stop } from "./world.js";
 
 let node, shop, owner, clerk;
 
@@ -29,6 +29,7 @@ test("a team counts a location, and applies it once", async () => {
   await press(owner, "Start a stocktake");
   await count(owner, "SIM-001 60");
   await sees(owner, "1 of 3 products counted");
+  assert.deepEqual([...new Set((await owner.locator("#stocktake tbody").innerText()).match(/SIM-\d+/g))], ["SIM-002", "SIM-003"]);
 
   await clerk.goto("count");
   await follow(clerk, "Join the stocktake at main");
@@ -84,4 +85,11 @@ test("a quick count names the count that it replaces, and keeps its location", a
   await clerk.goto("count");
   assert.equal(await clerk.locator("select[name=location]").inputValue(), "north");
   await shop.shows({ "SIM-001": 98 });
+});
+
+test("two rows of one product in a file are added up", async () => {
+  await owner.goto("count");
+  await owner.getByLabel("Or a file CSV").setInputFiles(file("shelves.csv", "SKU,On hand\nSIM-003,60\nSIM-003,40\n"));
+  await press(owner, "Apply");
+  await shop.shows({ "SIM-003": 100 });
 });
