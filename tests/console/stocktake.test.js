@@ -44,7 +44,7 @@ test("a team counts a location, and applies it once", async () => {
   await shop.shows({ "SIM-001": 108 });
 
   await follow(owner, "Review the differences");
-  await sees(owner, "Units missing 10 Units found 0 Value −25.00");
+  await sees(owner, "Units missing 10 Extra units 0 Value −25.00");
   await count(clerk, "SIM-002 0");
   await sees(clerk, "Saved: 0 of SIM-002");
   await press(owner, "Apply");
