@@ -33,7 +33,7 @@ const ORDERS_TIME: Duration = Duration::from_secs(90);
 const PATIENCE: Duration = Duration::from_secs(600);
 
 /// The parts that a page loads with a `POST`.
-const PARTS: [&str; 2] = ["overview/sales", "overview/value"];
+const PARTS: [&str; 3] = ["overview/next", "overview/sales", "overview/value"];
 /// The pages below `/console/`. `ROWS` stands for a full page of selected SKUs.
 const PAGES: [&str; 46] = [
     "stock",

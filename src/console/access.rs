@@ -51,7 +51,7 @@ pub(crate) async fn handle(console: Arc<Console>, path: &str, request: Request) 
     let outcome = match views::route(is_action, path) {
         None => Err(Rejection::with(StatusCode::NOT_FOUND, "There is no such page.")),
         Some(view) if is_action => return act(visit, view, body).await,
-        Some(view) => view(&visit).await,
+        Some(view) => views::with_tabs(&visit, path, view(&visit).await).await,
     };
     reply::respond(&visit, outcome)
 }

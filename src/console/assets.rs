@@ -8,7 +8,11 @@ use axum::response::{IntoResponse, Response};
 
 use crate::guide;
 
-const STYLE: &str = concat!(include_str!("static/console.css"), include_str!("static/guide.css"));
+const STYLE: &str = concat!(
+    include_str!("static/console.css"),
+    include_str!("static/navigation.css"),
+    include_str!("static/guide.css")
+);
 const SCRIPT: &str = concat!(
     include_str!("static/idiomorph.js"),
     ";\n",

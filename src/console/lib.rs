@@ -8,6 +8,7 @@
 //! | `views`, `templates/` | one file or folder for each page, and the table of addresses |
 //! | `visit` | one request as a view sees it: its input, and the API |
 //! | `reply` | the answers of a view, and the frame around a page |
+//! | `menu` | the entries of the menu, by role |
 //! | `login`, `access`, `sessions` | signing in, the check against other sites, and actions that count once |
 //! | `filters` | numbers, times, names and addresses in templates |
 //! | `guide` | the merchant's guide, which **Help** shows |
@@ -19,6 +20,7 @@ mod assets;
 mod filters;
 mod guide;
 mod login;
+mod menu;
 mod reply;
 mod sessions;
 mod views;
@@ -41,7 +43,7 @@ use config::Config;
 pub use sessions::Sessions;
 
 /// The address of the home page.
-const HOME: &str = "/console/stock";
+const HOME: &str = "/console/overview";
 
 /// Files that are in memory at once. Further ones wait.
 const FILES_MAX: usize = 2;

@@ -8,29 +8,12 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 
 use crate::assets::VERSION;
 use crate::filters::{self, sentence};
+use crate::menu::{self, MenuLink};
 use crate::visit::{Visit, header};
 use model::access::TokenDetails;
 use model::errors::worded;
 use model::labels::labelled;
 use model::problem::{InputError, ProblemParameters, RequestOption};
-
-/// The links of the frame: the first part of the path, and the label.
-pub(crate) const SECTIONS: [(&str, &str); 14] = [
-    ("stock", "Stock"),
-    ("attention", "Needs attention"),
-    ("orders", "Orders"),
-    ("overview", "Overview"),
-    ("receive", "Receive"),
-    ("count", "Count"),
-    ("reorder", "Reorder"),
-    ("changes", "Changes"),
-    ("channels", "Shops"),
-    ("audit", "Audit"),
-    ("rules", "Rules"),
-    ("people", "People"),
-    ("settings", "Settings"),
-    ("system", "System"),
-];
 
 /// The result of a view.
 pub(crate) type Outcome = Result<Reply, Rejection>;
@@ -189,6 +172,7 @@ struct Frame<'a> {
     /// `None` on the pages that sign in.
     person: Option<&'a TokenDetails>,
     section: &'a str,
+    links: Vec<MenuLink>,
     content: &'a str,
     message: Option<Message<'a>>,
     version: u64,
@@ -220,7 +204,15 @@ pub(crate) fn join_page() -> Response {
 fn door(status: StatusCode, title: &str, section: &str) -> Response {
     html(
         status,
-        &Frame { title, person: None, section, content: "", message: None, version: *VERSION },
+        &Frame {
+            title,
+            person: None,
+            section,
+            links: Vec::new(),
+            content: "",
+            message: None,
+            version: *VERSION,
+        },
     )
 }
 
@@ -234,8 +226,8 @@ fn framed(visit: &Visit, status: StatusCode, title: &str, content: &str) -> Resp
         is_refusal: false,
     });
     let section = visit.parts.uri.path().split('/').nth(2).unwrap_or_default();
-    let person = Some(&visit.token);
-    html(status, &Frame { title, person, section, content, message, version: *VERSION })
+    let (person, links) = (Some(&visit.token), menu::links(&visit.token, section));
+    html(status, &Frame { title, person, section, links, content, message, version: *VERSION })
 }
 
 /// The HTTP answer for the result of a view.

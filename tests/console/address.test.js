@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
-import { Node, TOKENS, eventually, open, stop } from "./world.js";
+import { Node, TOKENS, browse, eventually, stop } from "./world.js";
 
 after(stop);
 
@@ -19,7 +19,9 @@ test("the public listener serves the console on request, and its address is fill
   for (const path of ["/v1/stock", "/metrics", "/cluster/status"]) assert.equal((await get(path)).status, 404, path);
   assert.equal((await get("/")).headers.get("strict-transport-security"), null);
 
-  const page = await open({ url: node.webhooks });
+  const page = await browse({ url: node.webhooks });
+  await page.goto(`/#token=${TOKENS.owner}`);
+  await page.getByRole("heading", { level: 1, name: "Home" }).waitFor();
   await page.goto("channels/connect?kind=shopify");
   assert.equal(await page.getByLabel("Public address").inputValue(), "https://stock.example");
 });

@@ -57,7 +57,7 @@ test("each thing that waits is listed with its cause, the most urgent first", as
   assert.equal(await page.getByText("The shops match your stock").count(), 0);
   assert.match(await section("Oversold").innerText(), /<b>כוס<\/b> 12.* \(MUG\) is short by 2 units, for order 1001 of market/);
   assert.match(await section("Stock that no shop sells").innerText(), /Mian, which has 12 units of CUP/);
-  await page.getByRole("link", { name: /Needs attention\s*: [56]$/ }).waitFor();
+  await page.getByRole("link", { name: /Home\s*: [56]$/ }).waitFor();
   await inspect(page, "attention");
   assert.match(await node.run("attention"), /Oversold \(1\).*\n.*for order 1001 of market/);
 });
@@ -110,5 +110,5 @@ test("the buttons cure in place, and a covered oversell stays in sight", async (
   assert.equal((await stock("SIM-002")).on_hand, 25);
   await page.getByRole("heading", { name: "The shops match your stock" }).waitFor();
   assert.match(await section("covered by now").innerText(), /was short by 2 units, for order 1001 of market/);
-  await page.getByRole("link", { name: "Needs attention", exact: true }).waitFor();
+  await page.getByRole("link", { name: "Home", exact: true }).waitFor();
 });

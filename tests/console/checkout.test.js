@@ -33,5 +33,6 @@ test("a shop gets the plugin, is paired, and shows as protected", async () => {
   await page.goto("channels");
   await sees(page, "plugin update available");
   await sees(page, "checkout protected");
+  await page.getByRole("link", { name: "woo", exact: true }).click();
   await sees(page, "without a stock check");
 });

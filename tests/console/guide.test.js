@@ -116,13 +116,13 @@ chapter("connect a second shop whose quantities differ", async () => {
 });
 
 chapter("receive goods", async () => {
-  await follow("Receive");
+  await follow("Purchasing");
   await field("These goods").selectOption("are ordered, and on their way");
   await fill({ "Purchase order": "PO-101", Supplier: "Example Ceramics", List: "MUG-BLUE 24\nMUG-WHITE 24" });
   await press("Show the differences");
   await press("Apply");
   await sees(page, "48 units on the way");
-  await follow("Receive");
+  await follow("Purchasing");
   await follow("PO-101");
   await fill({ List: "MUG-BLUE 24\nMUG-WHITE 12" });
   await press("Show the differences");
@@ -144,6 +144,7 @@ chapter("count stock", async () => {
 });
 
 chapter("keep safety stock", async () => {
+  await follow(/^Shops$/);
   await follow("Rules");
   await fill({ "Safety stock on outlet": "2" });
   await sees(page, "listings will change");
@@ -171,10 +172,12 @@ chapter("handle alerts", async () => {
   assert.doesNotMatch(await page.content(), /hook-secret/);
 
   await follow(/^Shops$/);
+  await follow(/^outlet$/);
   await press("Stop updating outlet");
   await sees(page, "not updated, keeps selling");
   retail.type("sell TEAPOT-IRON 4");
   outlet.type("sell TEAPOT-IRON 1");
+  await follow("Home");
   await follow("Needs attention");
   await sees(page, /Oversold.*TEAPOT-IRON/);
   await picture("alerts");
@@ -195,6 +198,7 @@ chapter("add Odoo, and verify the result", async () => {
   await retail.shows({ "TEAPOT-IRON": 10, "APRON-LINEN": 18 });
   retail.type("sell APRON-LINEN 1");
   await outlet.shows({ "APRON-LINEN": 15 });
+  await follow(/^Shops$/);
   await follow(/^Audit$/);
   await press("Audit now");
   await eventually(async () => {
@@ -206,10 +210,12 @@ chapter("add Odoo, and verify the result", async () => {
 
 chapter("leave", async () => {
   assert.match(await download("Export"), /^PK/);
-  await follow("Overview");
+  await follow("Home");
   assert.match(await download("Export"), /MUG-BLUE/);
+  await follow("Settings");
   await follow("System");
   assert.ok(await download("Download a backup"));
+  await follow(/^Shops$/);
   await follow("Rules");
   await press("Remove this rule");
   await press("Remove the rule");

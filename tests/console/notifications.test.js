@@ -111,8 +111,9 @@ test("each node knows why a shop fails that only one of them calls", async () =>
   const page = await open(nodes[0]);
   await page.goto("channels");
   await page.locator("#shop-webshop .pill", { hasText: "cannot be reached" }).waitFor();
-  await page.locator("#shop-webshop").getByText(SHOP_WORDS).first().waitFor();
   await inspect(page, "channels-down");
+  await page.getByRole("link", { name: "webshop", exact: true }).click();
+  await page.locator("#problems").getByText(SHOP_WORDS).first().waitFor();
   await page.close();
 });
 

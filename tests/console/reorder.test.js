@@ -10,7 +10,8 @@ after(stop);
 test("the goods that run out are listed, exported and ordered", async () => {
   const node = await Node.found();
   const page = await open(node, TOKENS.guest);
-  await page.getByRole("link", { name: "Reorder" }).click();
+  await page.getByRole("link", { name: "Purchasing" }).click();
+  await page.locator("#frame").getByRole("link", { name: "Reorder" }).click();
   await page.getByRole("heading", { name: "Nothing is running out" }).waitFor();
 
   const goods = [["MUG", "=1+1 <b>Mug</b>", 3, 1200], ["CUP", "كوب ١٢", 0, 4], ["POT", "Pot", 9, 2]];

@@ -32,7 +32,7 @@ task("Ann", "choose a safe password", async () => {
 });
 
 task("Ann", "turn on two-step sign-in", async () => {
-  await follow("People");
+  await follow(/^Ann$/);
   await press("Set up an authenticator app");
   const secret = await field("Setup key").inputValue();
   await inspect(page, "totp");
@@ -56,7 +56,7 @@ task("Ann", "sign in without the phone", async () => {
 });
 
 task("Ann", "remove the lost phone", async () => {
-  await follow("People");
+  await follow(/^Ann$/);
   await sees(page, "Recovery codes left: 9");
   await fill({ "Confirm your password": PASSWORD });
   await press("Turn off");

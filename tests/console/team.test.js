@@ -1,5 +1,5 @@
-// Promise: a team runs its second week in the browser, from the link that the first start prints. Each task begins on the home
-// page, needs at most six clicks, and is judged by what the shop shows. The rarer tasks are in upkeep.test.js.
+// Promise: a team runs its second week in the browser, from the link that the first start prints. Each task begins on
+// Stock, needs at most six clicks, and is judged by what the shop shows. The rarer tasks are in upkeep.test.js.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -31,7 +31,7 @@ after(() => stop().then(() => [smtp, supplier].forEach((server) => server.close(
 const level = async (sku, location) => (await node.api("GET", `/v1/stock/${sku}`)).locations[location].on_hand;
 
 task("Ann", "become the owner, once", async () => {
-  for (const [name, outcome] of [["Ann", "Add a product"], ["Eve", "This link was used"]]) {
+  for (const [name, outcome] of [["Ann", "To do"], ["Eve", "This link was used"]]) {
     await page.goto(node.ownerLink);
     await fill({ "Your name": name, "New password": PASSWORD });
     await press("Save and sign in");
@@ -41,7 +41,7 @@ task("Ann", "become the owner, once", async () => {
 });
 
 task("Ann", "give a login", async () => {
-  await follow("People");
+  await follow(/^Ann$/);
   await fill({ "Their name": "Ben <b>Ö" });
   await click(field("Warehouse"));
   await press("Create the link");
@@ -54,6 +54,7 @@ task("Ann", "give a login", async () => {
 });
 
 task("Ben", "adjust by a difference, and nothing beyond the role", async () => {
+  await sees(page, "Orders Purchasing Counts Help");
   await fill({ "On hand of SIM-001": "50301234", Reason: "Found" });
   await press("Save");
   await sees(page, /Is this right\? .*from 20 to 50,301,234/);
@@ -106,7 +107,7 @@ task("Ann", "get low stock by mail", async () => {
 });
 
 task("Ann", "set up backups and a token", async () => {
-  await follow("Needs attention");
+  await follow("Home");
   await follow("Set up backups");
   await fill({ "Folder or bucket URL": `${file("backups", "")}.d`, "Every day at": "4:30" });
   await press("Save backups");
@@ -121,6 +122,7 @@ task("Ann", "set up backups and a token", async () => {
 });
 
 task("Ann", "save the recovery key", async () => {
+  await follow("Home");
   await follow("Needs attention");
   await follow("Save the recovery key");
   const [download] = await Promise.all([page.waitForEvent("download"), click(page.getByRole("link", { name: "Download the recovery key" }))]);
@@ -151,6 +153,7 @@ task("Ann", "add a second warehouse", async () => {
 });
 
 task("Ann", "order what runs out, and receive it", async () => {
+  await follow("Purchasing");
   await follow("Reorder");
   await follow("New purchase order");
   await fill({ Supplier: "Acme", Due: "2031-01-31" });
@@ -173,7 +176,7 @@ task("Ben", "send a transfer", async () => {
 });
 
 task("Ben", "receive a part of the transfer", async () => {
-  await follow("Receive");
+  await follow("Purchasing");
   await follow("T-1");
   await sees(page, /From main. 5 units on the way.*at outlet/);
   await inspect(page, "incoming");
@@ -184,7 +187,7 @@ task("Ben", "receive a part of the transfer", async () => {
 });
 
 task("Ben", "receive the rest of the transfer", async () => {
-  await follow("Receive");
+  await follow("Purchasing");
   await follow("T-1");
   await press("All arrived");
   await sees(page, "3 units received");
@@ -222,7 +225,7 @@ task("Ann", "add a supplier's feed", async () => {
 
 task("Ann", "see the sales and the stock's value", async () => {
   await node.api("POST", "/v1/imports/skus", "SKU;Cost\nMUG;1.012,50\n");
-  await follow("Overview");
+  await follow("Home");
   await sees(page, /shopify 4 .*Value at cost 7,087.50/);
   await inspect(page, "overview");
   await fill({ "At the end of": "2020-01-01" });
@@ -279,7 +282,7 @@ task("Ben", "count a shelf that Ann counts later", async () => {
 
 task("Ann", "replace a lost password", async () => {
   await people.Ben.context().clearCookies();
-  await follow("People");
+  await follow(/^Ann$/);
   await click(page.getByRole("row", { name: "Ben" }).getByRole("button", { name: "New password link" }));
   await people.Ben.goto(await field("Link").inputValue());
   actAs("Ben");
@@ -287,13 +290,14 @@ task("Ann", "replace a lost password", async () => {
   await fill({ "New password": "another horse" });
   await press("Save and sign in");
   await sees(page, "Ben <b>Ö Sign out");
-  await page.waitForLoadState();
+  await page.goto("stock");
   await fill({ "On hand of SIM-001": "+1", Reason: "Found" });
   await press("Save");
   await shop.shows({ "SIM-001": 9 });
 });
 
 task("Ann", "revoke a login", async () => {
+  await follow("Settings");
   await follow("People");
   for (const [row, outcome] of [[0, "This is the last owner"], [1, "can no longer sign in"]]) {
     await click(page.getByRole("button", { name: "Remove" }).nth(row));
@@ -304,7 +308,7 @@ task("Ann", "revoke a login", async () => {
 });
 
 task("Ann", "change the password", async () => {
-  await follow("People");
+  await follow(/^Ann$/);
   await fill({ "Current password": PASSWORD, "New password": "battery staple" });
   await press("Change the password");
   await sees(page, "Your password is changed");

@@ -1,4 +1,4 @@
-// Promise: the rarer tasks of a merchant need neither a config file nor a command. Each task begins on the home page, needs at
+// Promise: the rarer tasks of a merchant need neither a config file nor a command. Each task begins on Stock, needs at
 // most six clicks, and is judged by what the shop shows.
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
@@ -42,7 +42,7 @@ task("Ann", "become the owner", async () => {
   await page.goto(node.ownerLink);
   await fill({ "Your name": "Ann", "New password": "correct horse" });
   await press("Save and sign in");
-  await sees(page, "Add a product");
+  await sees(page, "To do");
 });
 
 task("Ann", "read the help for a page", async () => {
@@ -93,7 +93,7 @@ task("Ann", "change the shop's key", async () => {
 });
 
 task("Ann", "order goods", async () => {
-  await follow("Receive");
+  await follow("Purchasing");
   await field("These goods").selectOption("true");
   await fill({ "Purchase order": "PO-1", List: "SIM-002 10\nSIM-003 10" });
   await press("Show the differences");
@@ -102,7 +102,7 @@ task("Ann", "order goods", async () => {
 });
 
 task("Ann", "receive a part, from a scanner that types a comma", async () => {
-  await follow("Receive");
+  await follow("Purchasing");
   await follow("PO-1");
   await click(field("Scan"));
   await scan("SIM-002,3", "SIM-002");
@@ -115,7 +115,7 @@ task("Ann", "receive a part, from a scanner that types a comma", async () => {
 });
 
 task("Ann", "receive the rest", async () => {
-  await follow("Receive");
+  await follow("Purchasing");
   await press("All arrived");
   await sees(page, "16 units received");
   await shop.shows({ "SIM-002": 35, "SIM-003": 35 });
@@ -144,7 +144,7 @@ task("Ann", "see the oversells that were prevented", async () => {
     assert.equal((await fetch(urls[0], { method: "POST", headers, body })).status, 200);
   }
   await sees(page, "Oversells prevented 1");
-  await follow("Overview");
+  await follow("Home");
   await sees(page, "Oversells prevented at checkout 1");
   await inspect(page, "overview-prevented");
   await shop.shows({ "SIM-004": 25 });
@@ -152,6 +152,7 @@ task("Ann", "see the oversells that were prevented", async () => {
 
 task("Ann", "dismiss an item", async () => {
   await node.api("POST", "/v1/movements", { movements: [{ id: "1", kind: "receipt", sku: "SIM-005", quantity: 3, location: "attic" }] });
+  await follow("Home");
   await follow("Needs attention");
   const item = page.getByRole("listitem").filter({ hasText: "attic" });
   await click(item.locator(".hide").getByRole("button", { name: "Dismiss" }));

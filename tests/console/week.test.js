@@ -1,4 +1,4 @@
-// Promise: a merchant runs a week in the browser alone. Each task begins on the home page, needs at most six clicks, and is
+// Promise: a merchant runs a week in the browser alone. Each task begins on Stock, needs at most six clicks, and is
 // judged by what the shops show.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -29,9 +29,9 @@ async function type(target, text) {
   await target.fill(text);
 }
 
-async function go(name) {
+async function go(name, heading = name) {
   await click(page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name }));
-  await page.getByRole("heading", { level: 1, name }).waitFor();
+  await page.getByRole("heading", { level: 1, name: heading }).waitFor();
 }
 
 async function find(code) {
@@ -87,6 +87,7 @@ test("connect a shop", async () => {
 });
 
 task("keep 2 back on eBay", async () => {
+  await go("Shops");
   await go("Rules");
   await type(field("Safety stock on ebay"), "2");
   await sees(page, "ebay: 60 listings will change");
@@ -132,7 +133,7 @@ task("rename a SKU", async () => {
 
 task("receive 50 lines", async () => {
   const lines = Array.from({ length: 50 }, (_, line) => `${sku(11 + line)}\t24`).join("\n");
-  await go("Receive");
+  await go("Purchasing", "Receive");
   await type(field("Purchase order"), "PO-101");
   await type(field("List"), lines.replace("SIM-060", "SIM-60"));
   await click(role("button", "Show the differences"));
@@ -148,7 +149,7 @@ task("receive 50 lines", async () => {
 });
 
 task("receive a further delivery", async () => {
-  await go("Receive");
+  await go("Purchasing", "Receive");
   await click(role("link", "PO-101"));
   await type(field("List"), "SIM-011 24");
   await click(role("button", "Show the differences"));
@@ -211,6 +212,8 @@ task("see what was oversold", async () => {
   const [order] = (await node.api("GET", "/v1/shortfalls")).items[0].orders;
   await sees(page, "3 oversold");
   await inspect(page, "stock");
+  await go("Home");
+  await sees(page, "may not match your stock");
   await go("Needs attention");
   await sees(page, new RegExp(`SIM-009.*${order.order}`));
   assert.equal(await page.getByText("The shops match your stock").count(), 0);
@@ -248,6 +251,7 @@ task("link a listing", async () => {
 });
 
 task("see the 10 SKUs that run out next", async () => {
+  await go("Purchasing", "Receive");
   await go("Reorder");
   await eventually(async () => {
     // Sales are first measured a minute after a listing is linked, by the cluster's time. Only a command moves that.

@@ -210,10 +210,10 @@ export async function browse(node, options = {}) {
   return page;
 }
 
-/** Opens the console in a browser of its own, and signs in. */
+/** Opens Stock in a browser of its own, and signs in. */
 export async function open(node, token = TOKENS.owner, options = {}) {
   const page = await browse(node, options);
-  await page.goto(`${node.url}/#token=${token}`);
+  await page.goto(`${node.url}/console/stock#token=${token}`);
   await page.locator("#frame").waitFor();
   return page;
 }
@@ -261,7 +261,7 @@ export function actAs(person) {
   page = people[person];
 }
 
-/** A test that begins on the home page and limits its clicks. Tasks build on each other, so a failure ends the file. */
+/** A test that begins on Stock and limits its clicks. Tasks build on each other, so a failure ends the file. */
 export function task(person, name, steps, clicksMax = CLICKS_MAX) {
   test(`${person}: ${name}`, async (context) => {
     assert.ok(isOnTrack, "an earlier task has failed");

@@ -60,11 +60,19 @@ async fn each_page_of_the_menu_is_rendered() {
     };
     let stock = open("/console/stock").await;
     assert!(stock.contains("MUG"), "{stock}");
-    let menu = stock.split_once("<nav").unwrap().1.split_once("</nav>").unwrap().0;
-    let links = menu.split("href=\"").filter_map(|rest| rest.split(['"', '#']).next());
-    let pages: BTreeSet<&str> = links.filter(|link| link.starts_with("/console/")).collect();
-    assert!(pages.len() > 5, "{menu}");
-    for path in pages {
-        open(path).await;
+    // An entry shows its nested links only on its own pages.
+    let (mut seen, mut pages) = (BTreeSet::new(), vec![stock]);
+    while let Some(page) = pages.pop() {
+        let menu = page.split_once("<nav").unwrap().1.split_once("</header>").unwrap().0;
+        for path in menu.split("href=\"").filter_map(|rest| rest.split(['"', '?']).next()) {
+            if path.starts_with("/console/") && seen.insert(path.to_owned()) {
+                pages.push(open(path).await);
+            }
+        }
+    }
+    let of_release_0_4 = "stock attention orders overview receive count reorder changes channels audit rules people \
+                          settings system help";
+    for name in of_release_0_4.split(' ') {
+        assert!(seen.contains(&format!("/console/{name}")), "{name}: {seen:?}");
     }
 }

@@ -160,7 +160,7 @@ async function signIn(form) {
   if (answer?.headers.has("Console-Needs-Code")) askForCode(form);
   if (!answer?.ok) return;
   form.elements.code?.closest("label").remove();
-  if (form.id === "join") return location.replace("/console/stock");
+  if (form.id === "join") return location.replace("/console/");
   if (form.id === "new-password") say("Your password is changed, and your other sessions have ended.");
   if (!byId("sign-in")) return location.reload();
   form.reset();

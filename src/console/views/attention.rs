@@ -4,6 +4,7 @@ use askama::Template;
 use serde::Deserialize;
 
 use super::Route;
+use super::channels::closed::{self, ClosedShop};
 use crate::filters::{self, address, counted, grouped, isolated};
 use crate::reply::{Done, Outcome, Rejection, page, parts};
 use crate::visit::{Visit, header};
@@ -58,6 +59,7 @@ struct AttentionPage {
 #[template(path = "attention_summary.html")]
 struct Summary {
     list: AttentionList,
+    closed: Vec<ClosedShop>,
 }
 
 /// A button of an item: an action, or a link to the page that has the fix.
@@ -211,6 +213,11 @@ async fn fetch(visit: &Visit, limit: usize, recent: bool) -> Result<AttentionLis
     visit.fetch(calls::list_attention().query(&query)).await
 }
 
+/// The list that all open pages share. It is at most 2 seconds old.
+pub(super) async fn shared(visit: &Visit) -> Result<AttentionList, Rejection> {
+    fetch(visit, ITEMS_MAX, true).await
+}
+
 /// The items that only a command can fix.
 pub(super) async fn for_operator(visit: &Visit) -> Result<Vec<AttentionItem>, Rejection> {
     let list = fetch(visit, KIND_ITEMS_MAX, false).await?;
@@ -249,7 +256,9 @@ async fn list(visit: &Visit) -> Outcome {
 }
 
 async fn summary(visit: &Visit) -> Outcome {
-    parts(&Summary { list: fetch(visit, ITEMS_MAX, true).await?.by_fix() })
+    let list = shared(visit).await?.by_fix();
+    let closed = closed::shops(visit, &list).await?;
+    parts(&Summary { list, closed })
 }
 
 async fn hide(visit: &Visit) -> Outcome {

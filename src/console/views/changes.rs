@@ -127,7 +127,7 @@ async fn list(visit: &Visit) -> Outcome {
     let paging = Paging { limit: Some(ROWS), cursor: visit.input::<Older>()?.older };
     let changes = visit.fetch(calls::list_changes().query(&paging)).await?;
     let (locations, shops) = (files::locations(visit).await?, channels::in_use(visit).await?);
-    reply::page("Changes", &ChangesPage { visit, locations, shops, changes })
+    reply::page("Import and changes", &ChangesPage { visit, locations, shops, changes })
 }
 
 #[derive(Deserialize)]

@@ -41,6 +41,7 @@ use futures::future::BoxFuture;
 use crate::reply::Outcome;
 use crate::visit::Visit;
 pub(crate) use changes::with_undo;
+pub(crate) use channels::tabs::with_tabs;
 
 /// The function that answers a request.
 pub(crate) type View = for<'a> fn(&'a Visit) -> BoxFuture<'a, Outcome>;

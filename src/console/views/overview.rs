@@ -1,9 +1,10 @@
-//! The page `overview`. Sales and the value read much of the ledger, so they follow as parts.
+//! The home page. Sales, the value and the products that run out read much of the ledger, so they follow as parts.
 
 use askama::Template;
 
-use super::{Route, channels};
-use crate::filters;
+use super::channels::status::ShopStatus;
+use super::{Route, attention, channels, settings};
+use crate::filters::{self, counted};
 use crate::reply::{self, Outcome, Rejection};
 use crate::visit::Visit;
 use client::calls;
@@ -15,20 +16,61 @@ use model::report::{SalesReport, ShopFigures, StockValue, ValueQuery};
 pub(super) const ROUTES: &[Route] = routes![
     page "overview" => page,
     page "overview/export" => export,
+    action "overview/next" => next,
     action "overview/sales" => sales,
     action "overview/value" => value,
 ];
 
 #[derive(Template)]
 #[template(path = "overview/page.html")]
-struct OverviewPage {
+struct HomePage {
+    list: AttentionList,
+    rows: Vec<ShopStatus>,
+    is_admin: bool,
+    lacks_backups: bool,
+}
+
+impl HomePage {
+    /// The tone and the sentence that say whether the shops match the stock. Only an audit can confirm it.
+    fn verdict(&self) -> (&'static str, String) {
+        let audit = self.list.verification.clone().unwrap_or_default();
+        let shops = self.rows.iter().filter(|row| row.is_out_of_sync).count();
+        let unlinked: u64 = self.rows.iter().map(|row| channels::unlinked(&row.shop)).sum();
+        let listings = audit.not_synced.max(unlinked);
+        if self.list.alarm.is_some() {
+            ("bad", "This server cannot check your shops".into())
+        } else if shops > 0 {
+            ("bad", format!("{} may not match your stock", counted(shops, "shop")))
+        } else if listings > 0 {
+            ("warn", format!("{} may not match your stock", counted(listings, "listing")))
+        } else if self.list.groups.iter().any(|group| group.urgent) {
+            ("bad", "An urgent problem needs your attention".into())
+        } else if audit.verified == audit.listings.max(1) {
+            ("good", "Your shops match your stock".into())
+        } else {
+            ("", "No mismatch found so far".into())
+        }
+    }
+
+    /// The oversells that checkouts have prevented, if any checkout is protected.
+    fn prevented(&self) -> Option<u64> {
+        let checkouts = self.rows.iter().filter_map(|row| row.shop.checkout.as_ref());
+        checkouts
+            .filter(|checkout| checkout.heard_at.is_some())
+            .map(|checkout| checkout.oversells_prevented)
+            .reduce(u64::saturating_add)
+    }
+}
+
+#[derive(Template)]
+#[template(path = "overview/next.html")]
+struct NextPart {
     next: ListPage<ReorderLine>,
 }
 
 #[derive(Template)]
 #[template(path = "overview/sales.html")]
 struct SalesPart {
-    attention: AttentionList,
     sales: SalesReport,
     shops: Vec<ShopFigures>,
 }
@@ -47,25 +89,27 @@ impl SalesPart {
             / self.shops.iter().map(|figures| figures.sold).fold(1, i64::max)
     }
 
-    fn prevented(&self) -> Option<u64> {
-        self.shops.iter().filter_map(|shop| shop.oversells_prevented).reduce(u64::saturating_add)
-    }
-
     fn times(shop: &ShopFigures) -> Option<(String, String)> {
         shop.usual_ms.map(filters::span).zip(shop.slowest_ms.map(filters::span))
     }
 }
 
 async fn page(visit: &Visit) -> Outcome {
+    let list = attention::shared(visit).await?;
+    let rows = channels::statuses(visit, &list).await?;
+    let (is_admin, lacks_backups) = (visit.is_admin(), settings::lacks_backups(visit).await?);
+    reply::page("Home", &HomePage { list: list.by_fix(), rows, is_admin, lacks_backups })
+}
+
+async fn next(visit: &Visit) -> Outcome {
     let call = calls::list_reorder().query(&[("limit", "5"), ("time_zone", visit.zone())]);
-    reply::page("Overview", &OverviewPage { next: visit.fetch(call).await? })
+    reply::parts(&NextPart { next: visit.fetch(call).await? })
 }
 
 async fn sales(visit: &Visit) -> Outcome {
     let sales = visit.fetch(calls::report_sales()).await?;
     let shops = channels::in_use(visit).await?.iter().map(|shop| sales.of_shop(shop)).collect();
-    let attention = visit.fetch(calls::list_attention().query(&[("limit", 1)])).await?;
-    reply::parts(&SalesPart { attention, sales, shops })
+    reply::parts(&SalesPart { sales, shops })
 }
 
 fn query(visit: &Visit) -> Result<ValueQuery, Rejection> {

@@ -1,9 +1,11 @@
 //! The pages of the shops: their state, and the buttons that stop selling or updating. `connect` leads a new shop to its
 //! opening count, `link` links its listings, and `live` lets it be told its quantities. `backorders` lists those that sell at 0.
 //! `places` maps its locations, and `test` tries the connection. `master` has the pages about an ERP's stock.
+//! `status`, `tabs` and `closed` have the parts that several pages share.
 
 mod backorders;
 mod checkout;
+pub(super) mod closed;
 mod connect;
 mod disconnect;
 mod edits;
@@ -11,22 +13,25 @@ mod link;
 mod live;
 pub(super) mod master;
 mod places;
+pub(super) mod status;
+pub(super) mod tabs;
 mod test;
 
 use askama::Template;
 use connectors::kind::ChannelKind;
 use serde::Deserialize;
 
-use super::Route;
+use super::{Route, attention};
 use crate::filters::{self, address};
 use crate::reply::{self, Done, Outcome, Rejection};
 use crate::visit::Visit;
 use client::calls;
-use model::attention::{AttentionItem, AttentionKind, AttentionQuery};
+use model::attention::{AttentionItem, AttentionList};
 use model::channels::{ChannelDetails, PauseRequestBody, RefusedListing};
-use model::conditions::{Code, Severity};
+use model::conditions::Severity;
 use model::manage::{ChannelEdit, CloseRequest, MissingChannels};
 use model::page::{PAGE_MAX, Paging};
+use status::ShopStatus;
 
 pub(super) const ROUTES: &[Route] = routes![
     page "channels" => list,
@@ -60,8 +65,6 @@ pub(super) const ROUTES: &[Route] = routes![
 ];
 
 const FAILURES: usize = 50;
-/// Conditions of one code that a shop shows.
-const CONDITIONS_MAX: usize = 3;
 /// The choices of a location that a form has at least, if there are as many.
 const CHOICES: usize = 4;
 
@@ -103,23 +106,12 @@ pub(super) async fn in_use(visit: &Visit) -> Result<Vec<ChannelDetails>, Rejecti
     Ok(shops)
 }
 
-/// The state of a shop whose calls fail or stand still.
-fn outage(shop: &ChannelDetails) -> Option<&'static str> {
-    let item = shop.conditions.iter().find(|item| item.is_of(AttentionKind::ShopDown))?;
-    Some(match item.code.known() {
-        Some(Code::PollsFailing | Code::PushesFailing | Code::OtherCallFault) => {
-            "cannot be reached"
-        }
-        _ => "out of date",
-    })
-}
-
-/// The first conditions of a shop. Refused listings have a section of their own.
-fn conditions(shop: &ChannelDetails) -> impl Iterator<Item = &AttentionItem> {
-    let codes = shop.conditions.chunk_by(|one, next| one.code == next.code);
-    codes
-        .flat_map(|items| items.iter().take(CONDITIONS_MAX))
-        .filter(|item| item.code != Code::PushRefused)
+/// The status of each shop in use.
+pub(super) async fn statuses(
+    visit: &Visit,
+    list: &AttentionList,
+) -> Result<Vec<ShopStatus>, Rejection> {
+    Ok(in_use(visit).await?.into_iter().map(|shop| ShopStatus::new(shop, list)).collect())
 }
 
 /// The class of a condition's note.
@@ -129,11 +121,6 @@ fn tone(item: &AttentionItem) -> &'static str {
         Some(Severity::Warning) => "warn",
         Some(Severity::Info) | None => "",
     }
-}
-
-/// Returns true if a listing of a shop is known to show a wrong quantity.
-fn has_wrong_listing(shop: &ChannelDetails) -> bool {
-    shop.conditions.iter().any(|item| item.sku.is_some() && item.severity == Severity::Critical)
 }
 
 #[derive(Deserialize)]
@@ -155,7 +142,7 @@ fn can_close(shop: &ChannelDetails) -> bool {
     shop.definition.pushes && !shop.definition.shadow && shop.erp.is_none()
 }
 
-fn unlinked(shop: &ChannelDetails) -> u64 {
+pub(super) fn unlinked(shop: &ChannelDetails) -> u64 {
     shop.catalogue.as_ref().map_or(0, |catalogue| catalogue.unlinked)
 }
 
@@ -163,14 +150,16 @@ fn unlinked(shop: &ChannelDetails) -> u64 {
 #[template(path = "channels/list.html")]
 struct ShopsPage<'a> {
     visit: &'a Visit,
-    shops: Vec<ChannelDetails>,
+    rows: Vec<ShopStatus>,
     /// The channels of the config file that the cluster lacks.
     missing: Vec<String>,
 }
 
 async fn list(visit: &Visit) -> Outcome {
     let MissingChannels { missing } = visit.fetch(calls::list_missing_channels()).await?;
-    reply::page("Shops", &ShopsPage { visit, shops: in_use(visit).await?, missing })
+    let list = attention::shared(visit).await?;
+    let rows = statuses(visit, &list).await?;
+    reply::page("Shops", &ShopsPage { visit, rows, missing })
 }
 
 #[derive(Template)]
@@ -178,28 +167,20 @@ async fn list(visit: &Visit) -> Outcome {
 struct ShopPage<'a> {
     visit: &'a Visit,
     shop: &'a ChannelDetails,
-    /// False for a channel of a config file.
-    is_connected: bool,
-    /// The items about its orders and its stock.
-    further: Vec<AttentionItem>,
+    status: &'a ShopStatus,
     failures: Vec<RefusedListing>,
     locations: Vec<String>,
 }
 
 async fn one(visit: &Visit) -> Outcome {
-    let shop = named(visit).await?;
-    // The page refreshes itself, so it takes the list that all open pages share.
-    let query = AttentionQuery { recent: true, ..AttentionQuery::default() };
-    let further = visit.fetch(calls::list_attention().query(&query)).await?.further_items(&shop);
-    let is_connected = visit.find(calls::get_connection(&shop.name)).await?.is_some();
+    let list = attention::shared(visit).await?;
+    let status = ShopStatus::new(named(visit).await?, &list);
+    let shop = &status.shop;
     let failures =
         calls::list_failures(&shop.name).query(&Paging { limit: Some(FAILURES), cursor: None });
     let failures = visit.fetch(failures).await?.items;
     let locations = super::files::sources(visit).await?;
-    reply::page(
-        &shop.name,
-        &ShopPage { visit, shop: &shop, is_connected, further, failures, locations },
-    )
+    reply::page(&shop.name, &ShopPage { visit, shop, status: &status, failures, locations })
 }
 
 /// The locations that a form has chosen, in their order.
@@ -241,7 +222,7 @@ struct Switching {
 async fn switch(visit: &Visit) -> Outcome {
     let (Switching { to, until }, shops) = (visit.input()?, visit.values("channel"));
     let (effect, opposite) = match to {
-        Switch::Close => ("Selling stops, and all listings go to 0", Some("open")),
+        Switch::Close => ("Selling stops, and linked listings go to 0", Some("open")),
         Switch::Open => ("Selling again", None),
         Switch::Pause => ("No longer updated, and still selling what it shows", Some("resume")),
         Switch::Resume => ("Updated again", Some("pause")),
