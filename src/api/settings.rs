@@ -176,7 +176,7 @@ fn signing_secret() -> Result<String, Problem> {
 /// Returns true if a node of release 0.4 could not use this setting of the config.
 fn is_new_in_0_5(setting: SettingName<'_>, config: &Config) -> bool {
     match setting {
-        SettingName::Endpoint(_) => true,
+        SettingName::Endpoint(_) | SettingName::Pictures => true,
         SettingName::Token(own) => {
             let mut tokens = config.admin.tokens.iter();
             tokens.any(|token| token.name == own && token.scopes.contains(&Scope::Queue))

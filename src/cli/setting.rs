@@ -31,7 +31,7 @@ enum SettingCommand {
     /// Creates or changes a setting. For a new token or endpoint, it prints the secret.
     #[command(after_help = "Example:\n  stockraft setting set token.scanner scopes=read,stock")]
     Set {
-        /// mail, backup, chat.NAME, endpoint.NAME or token.NAME.
+        /// mail, backup, pictures, chat.NAME, endpoint.NAME or token.NAME.
         name: String,
         /// Its changed values. An empty one removes the key. `env:NAME` and `file:PATH` are read on this computer.
         #[arg(required = true, value_name = "KEY=VALUE", value_parser = pair)]

@@ -15,6 +15,8 @@ pub type SettingValues = BTreeMap<String, String>;
 /// The keys whose values are never shown.
 pub const SECRET_KEYS: [&str; 5] = ["password", "url", "key", "s3.secret_access_key", "secret"];
 const VALUE_LEN_MAX: usize = 2_000;
+/// The source for all HTTPS sites in a content security policy. It is also the prefix of their addresses.
+const ALL_HTTPS_SITES: &str = "https:";
 
 /// The status of the cluster's settings on this node.
 #[derive(Clone, Debug, Default)]
@@ -32,6 +34,8 @@ pub enum SettingName<'a> {
     Mail,
     /// `backup`
     Backup,
+    /// `pictures`
+    Pictures,
     /// `chat.NAME`
     Chat(&'a str),
     /// `endpoint.NAME`
@@ -46,13 +50,15 @@ impl<'a> SettingName<'a> {
         match (name, name.split_once('.')) {
             ("mail", _) => Ok(Self::Mail),
             ("backup", _) => Ok(Self::Backup),
+            ("pictures", _) => Ok(Self::Pictures),
             (_, Some(("chat" | "endpoint" | "token", own))) if !is_channel_name(own) => {
                 Err(CHANNEL_NAME_RULE.into())
             }
             (_, Some(("chat", own))) => Ok(Self::Chat(own)),
             (_, Some(("endpoint", own))) => Ok(Self::Endpoint(own)),
             (_, Some(("token", own))) => Ok(Self::Token(own)),
-            _ => Err("a setting is mail, backup, chat.NAME, endpoint.NAME or token.NAME".into()),
+            _ => Err("a setting is mail, backup, pictures, chat.NAME, endpoint.NAME or token.NAME"
+                .into()),
         }
     }
 
@@ -71,6 +77,7 @@ impl<'a> SettingName<'a> {
                 "s3.access_key_id",
                 "s3.secret_access_key",
             ],
+            Self::Pictures => &["show"],
             Self::Chat(_) => &["kind", "url", "console_url"],
             Self::Endpoint(_) => {
                 &["url", "topic", "group", "secret", "timeout", "concurrency", "home"]
@@ -153,6 +160,9 @@ impl Config {
             add("backup", "schedule", &backup.schedule);
             add("backup", "to", &backup.to);
         }
+        if !self.console.pictures.is_empty() {
+            add("pictures", "sites", &self.console.pictures.join(", "));
+        }
         for chat in &self.notify.chats {
             add(&format!("chat.{}", chat.name), "kind", &word(&chat.kind));
         }
@@ -200,6 +210,15 @@ impl Config {
                 }
                 self.backup = Some(backup);
                 "backup"
+            }
+            SettingName::Pictures => {
+                let checked: SettingValues = setting.section(values)?;
+                self.console.pictures = match checked.get("show").map(String::as_str) {
+                    Some("true") => vec![ALL_HTTPS_SITES.into()],
+                    Some("false") => Vec::new(),
+                    _ => return Err("show: true or false".into()),
+                };
+                "console"
             }
             SettingName::Endpoint(own) => {
                 let mut endpoint: EndpointConfig = setting.section(values)?;

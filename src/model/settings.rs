@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 /// A setting.
 #[derive(Default, Deserialize, Serialize, ToSchema)]
 pub struct SettingDetails {
-    /// `mail`, `backup`, `chat.NAME`, `endpoint.NAME` or `token.NAME`.
+    /// `mail`, `backup`, `pictures`, `chat.NAME`, `endpoint.NAME` or `token.NAME`.
     pub name: String,
     /// True if this node's config file has it. The file's values win.
     pub in_file: bool,
