@@ -51,7 +51,7 @@ use model::queue::{
     Concerned, DeadLetterDetails, KeptMessage, PauseRequest, Redrive, TopicDetails,
 };
 use model::reorder::ReorderLine;
-use model::report::{SalesReport, StockValue};
+use model::report::{SalesReport, StockTotals, StockValue};
 use model::reservations::{More, ReservationDetails, ReserveRequest, UnitsToSell};
 use model::rotation::{RotationRequest, RotationStatus};
 use model::settings::{EndpointTest, SavedSetting, SettingDetails, SettingEdit};
@@ -148,6 +148,7 @@ operations! {
     GET "/v1/reorder" list_reorder() => ListPage<ReorderLine>;
     GET "/v1/reorder/export" export_reorder() => RawFile;
     GET "/v1/report/sales" report_sales() => SalesReport;
+    GET "/v1/report/totals" report_totals() => StockTotals;
     GET "/v1/report/value" report_value() => StockValue;
     GET "/v1/report/value/export" export_value() => RawFile;
     GET "/v1/shortfalls" list_shortfalls() => ListPage<Shortfall>;

@@ -39,6 +39,16 @@ pub struct StockValue {
     pub units_without_cost: i64,
 }
 
+/// The sums of a list of stock. A kit counts as a SKU, and adds no units.
+#[derive(Default, Deserialize, Serialize, ToSchema)]
+pub struct StockTotals {
+    pub skus: u64,
+    /// Units at a supplier count only if its location is requested.
+    pub on_hand: i64,
+    /// The sellable units, or those available at the location.
+    pub available: i64,
+}
+
 /// The figures of one shop, as the console and the command line show them.
 #[derive(Serialize)]
 pub struct ShopFigures {

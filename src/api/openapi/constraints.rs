@@ -66,7 +66,7 @@ const CHOICES: &[(&str, &[&str])] = &[
     ("ReservationDetails.status", model::reservations::ReservationState::NAMES),
     ("RotationProgress.step", model::rotation::RotationStage::NAMES),
     ("BlockedUnits.reason", model::stock::BlockedReason::NAMES),
-    ("list_stock.only export.only", model::stock::StockCondition::NAMES),
+    ("list_stock.only export.only report_totals.only", model::stock::StockCondition::NAMES),
     ("StocktakeSummary.status", model::stocktakes::StocktakeStatus::NAMES),
     ("get_stocktake.lines", model::stocktakes::StocktakeView::NAMES),
     ("FeedDetails.status", &["removed"]),

@@ -18,6 +18,7 @@ pub(crate) mod sales;
 pub(crate) mod search;
 pub(crate) mod shortfalls;
 pub(crate) mod skus;
+mod totals;
 mod value;
 
 use axum::extract::State;
@@ -40,7 +41,7 @@ pub(crate) const ROUTES: &[Route] = routes! {
     Read: get, list, movements, ledger::list, days::get, reorder::list, export::reorder::export, shortfalls::list,
         preorders::list, locations::get, location_kinds::list, export::export, export::channel::export, skus::get,
         lifecycle::kits, reservations::get, reservations::list, sales::get, value::get, export::value::export;
-    Read: documents::list, documents::lines;
+    Read: documents::list, documents::lines, totals::get;
     Stock: documents::actions::post, movements::post;
     Write: reservations::post, reservations::confirm, reservations::release,
         reservations::extend, skus::put, lifecycle::rename, lifecycle::merge, lifecycle::archive,

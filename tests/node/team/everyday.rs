@@ -116,6 +116,10 @@ async fn the_report_has_the_value_of_the_own_stock() {
     command("sku rename MUG JUG").ends(0, "");
     command("report --export -").ends(0, "CUP,,main,3,,\r\nJUG,'=Mug,main,2,12.5000,25.00");
     assert_eq!(node.get("/v1/report/value?day=2020-01-01").await["units"], 0);
+    for (query, skus, units) in [("", 2, 5), ("?search=jug", 1, 2), ("?only=out", 0, 0)] {
+        let totals = node.get(&format!("/v1/report/totals{query}")).await;
+        assert_eq!(totals, json!({ "skus": skus, "on_hand": units, "available": units }));
+    }
     command("report --day 9999-01-01").ends(1, "today or earlier");
     node.webhook(&orders::create(1, "CUP", 4)).await.unwrap();
     let sales = json!({ "hours": 168, "sold": { "north": 4 }, "shortfalls": 1 });
