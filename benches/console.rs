@@ -35,7 +35,7 @@ const PATIENCE: Duration = Duration::from_secs(600);
 /// The parts that a page loads with a `POST`.
 const PARTS: [&str; 3] = ["overview/next", "overview/sales", "overview/value"];
 /// The pages below `/console/`. `ROWS` stands for a full page of selected SKUs.
-const PAGES: [&str; 46] = [
+const PAGES: [&str; 48] = [
     "stock",
     "stock?filter=out",
     "stock?filter=low",
@@ -50,6 +50,8 @@ const PAGES: [&str; 46] = [
     "stock?search=grey+vase+172",
     "stock?search=2000000000077",
     "stock?search=e&sort=name",
+    "stock/totals",
+    "stock/picker?search=grey",
     "stock/sku?sku=SKU-0000007",
     "attention",
     "attention/summary",

@@ -11,12 +11,14 @@ use crate::guide;
 const STYLE: &str = concat!(
     include_str!("static/console.css"),
     include_str!("static/navigation.css"),
+    include_str!("static/products.css"),
     include_str!("static/guide.css")
 );
 const SCRIPT: &str = concat!(
     include_str!("static/idiomorph.js"),
     ";\n",
     include_str!("static/console.js"),
+    include_str!("static/products.js"),
     include_str!("static/scan.js")
 );
 const ICON: &str = include_str!("static/icon.svg");

@@ -20,6 +20,8 @@ use model::errors::CodedError;
 
 /// Characters of a name in a row.
 const SHORT_LEN: usize = 90;
+/// Bytes of a day, such as `2026-12-31`.
+const DAY_LEN: usize = 10;
 
 /// The address of a page or an action below `/console/`. Fields without a value are left out.
 pub(crate) fn address(path: &str, fields: &[(&str, &str)]) -> String {
@@ -156,14 +158,24 @@ fn code_spans(words: &str) -> askama::Result<String> {
 /// `{{ item|fact }}`: the sentence of a condition, made from its code and its parameters.
 #[askama::filter_fn]
 pub(crate) fn fact(item: &AttentionItem, _: &dyn Values) -> askama::Result<Safe<String>> {
-    with_times(&item.sentence(|number| grouped(number)))
+    let mut shown = item.clone();
+    // The id of a listing stands in only for a product without a name.
+    if shown.parameters.contains_key("product") {
+        shown.parameters.remove("listing");
+    }
+    with_times(&shown.sentence(|number| grouped(number)))
 }
 
 fn with_times(text: &str) -> askama::Result<Safe<String>> {
     let text = escape(undirected(text), Html)?.to_string();
+    // A SKU or a reference may look like a day, so a day needs its preposition.
+    let mut expects_day = false;
     let word = |word: &str| {
         let time = word.trim_end_matches([' ', '.', ',', ':', ';', ')']);
-        if time.ends_with('Z') && parse_rfc3339(time).is_ok() {
+        let is_day =
+            expects_day && time.len() == DAY_LEN && time.parse::<jiff::civil::Date>().is_ok();
+        expects_day = matches!(word, "on " | "since " | "until " | "due ");
+        if is_day || time.ends_with('Z') && parse_rfc3339(time).is_ok() {
             word.replace(time, &format!("<time datetime=\"{time}\">{time}</time>"))
         } else {
             word.into()
@@ -172,7 +184,7 @@ fn with_times(text: &str) -> askama::Result<Safe<String>> {
     Ok(Safe(text.split_inclusive(' ').map(word).collect()))
 }
 
-/// `{{ placed|time }}`: a time of the API. The script writes it in the browser's zone.
+/// `{{ placed|time }}`: a time or a day of the API. The script writes it in the browser's zone.
 #[askama::filter_fn]
 pub(crate) fn time(time: impl Display, _: &dyn Values) -> askama::Result<Safe<String>> {
     Ok(Safe(format!("<time datetime=\"{0}\">{0}</time>", escape(time, Html)?)))
@@ -189,12 +201,43 @@ mod tests {
     use askama::Template;
 
     use crate::filters;
+    use model::attention::AttentionItem;
+    use model::conditions::Code;
 
     #[derive(Template)]
     #[template(ext = "html", source = "{{ name|text }} {{ units|n }} {{ name|q }}")]
     struct Row<'a> {
         name: &'a str,
         units: i64,
+    }
+
+    #[derive(Template)]
+    #[template(ext = "html", source = "{{ item|fact }}")]
+    struct Fact {
+        item: AttentionItem,
+    }
+
+    // A merchant would read an id of 16 digits, or not learn which listing is meant.
+    #[test]
+    fn a_listing_has_an_id_only_without_a_name() {
+        let mut item =
+            AttentionItem { code: Code::ListingUnlinked.into(), ..AttentionItem::default() };
+        item.parameters.insert("channel".into(), "shop".into());
+        item.parameters.insert("listing".into(), "42".into());
+        let nameless = Fact { item: item.clone() }.render().unwrap();
+        assert_eq!(nameless, "shop sells a listing that gets no quantity: 42.");
+        item.parameters.insert("product".into(), "Mug".into());
+        let named = Fact { item }.render().unwrap();
+        assert_eq!(named, "shop sells Mug in a listing that gets no quantity.");
+    }
+
+    // An alert would have its own date format, or rewrite a reference.
+    #[test]
+    fn a_day_in_a_sentence_is_marked() {
+        assert_eq!(
+            filters::with_times("2026-01-02 expires on 2026-03-04.").unwrap().0,
+            "2026-01-02 expires on <time datetime=\"2026-03-04\">2026-03-04</time>."
+        );
     }
 
     // A product's name comes from a shop, and could run a script or turn the number beside it around.

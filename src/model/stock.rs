@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::locations::LocationRole;
+use crate::locations::{LocationRole, LocationType};
 use crate::{OpenEnum, named_enum};
 
 /// Quantities of one SKU.
@@ -92,6 +92,20 @@ impl StockDetails {
     #[must_use]
     pub fn for_sale(&self) -> i64 {
         self.sellable.unwrap_or(self.total.available)
+    }
+
+    /// The part of `on_hand` that is at suppliers.
+    #[must_use]
+    pub fn at_suppliers(&self) -> i64 {
+        let suppliers =
+            self.location_kinds.iter().filter(|(_, role)| role.kind == LocationType::Supplier);
+        suppliers.map(|(location, _)| self.at(location).on_hand).sum()
+    }
+
+    /// The rest of `on_hand`.
+    #[must_use]
+    pub fn own_on_hand(&self) -> i64 {
+        self.total.on_hand - self.at_suppliers()
     }
 
     /// Its units at a location.

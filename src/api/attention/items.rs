@@ -51,7 +51,7 @@ pub(super) fn group(kind: AttentionKind) -> AttentionGroup {
         AttentionKind::Table => ("Tables that are nearly full", "doctor"),
         AttentionKind::Backup => ("Backups", "check --config FILE"),
         AttentionKind::Notification => ("Messages that cannot be sent", "attention test"),
-        AttentionKind::Topic => ("Messages that workers do not finish", "queue topics"),
+        AttentionKind::Topic => ("Messages that apps do not finish", "queue topics"),
     };
     AttentionGroup {
         kind: kind.into(),

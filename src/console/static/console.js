@@ -10,6 +10,7 @@
 // | data-draft="NAME" on a form | its input outlasts a reload, until its action has succeeded |
 // | data-keep="NAME" on such a form | the field with that name also outlasts the action |
 // | data-scan="ID" on a field | Enter adds its text as a line to the textarea with that id |
+// | data-picker on a field | it suggests products: see products.js |
 // | data-times="ID" on a field | it gets the time at which each line of the textarea with that id was written |
 // | data-all="ID" on a checkbox | it selects all rows of the form with that id |
 // | data-start on a form | it is sent when the page opens, for a preview that takes long. It is not refreshed |
@@ -28,12 +29,15 @@ const isAction = (form) => form.getAttribute("method") === "post";
 
 function writeTimes(root) {
   const now = new Date();
-  for (const element of all("time[datetime*=T]", root)) {
-    const time = new Date(element.dateTime);
+  for (const element of all("time[datetime]", root)) {
+    // A day alone would be read as midnight in UTC.
+    const isDay = !element.dateTime.includes("T");
+    const time = new Date(isDay ? `${element.dateTime}T12:00` : element.dateTime);
+    const clock = isDay ? {} : { hour: "numeric", minute: "2-digit" };
     if (Number.isNaN(time.valueOf())) continue;
     const year = time.getFullYear() === now.getFullYear() ? undefined : "numeric";
-    element.textContent = time.toLocaleString([], { year, month: "short", day: "numeric", hour: "numeric", minute: "2-digit" });
-    element.title = time.toLocaleString([], { dateStyle: "medium", timeStyle: "long" });
+    element.textContent = time.toLocaleString([], { year, month: "short", day: "numeric", ...clock });
+    if (!isDay) element.title = time.toLocaleString([], { dateStyle: "medium", timeStyle: "long" });
   }
 }
 

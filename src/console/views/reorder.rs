@@ -1,7 +1,6 @@
 //! The page `reorder`: the SKUs that run out next, and how many units to order.
 
 use askama::Template;
-use jiff::civil::Date;
 use serde::Deserialize;
 
 use super::Route;
@@ -39,16 +38,13 @@ impl ReorderPage<'_> {
         self.list.items.iter().any(|line| line.is_new)
     }
 
-    /// The class and the words for the day on which a SKU runs out.
-    fn end(line: &ReorderLine) -> (&'static str, String) {
-        let day = line.runs_out.as_ref().and_then(|day| day.parse::<Date>().ok());
-        match line.days_left.zip(day) {
-            _ if line.available + line.incoming <= line.overdue => ("bad", "Out now".into()),
-            Some((days, day)) => {
-                let form = if days < 180.0 { "%b %-d" } else { "%b %-d, %Y" };
-                (if days < 14.0 { "warn" } else { "" }, day.strftime(form).to_string())
-            }
-            None => ("soft", "Low".into()),
+    /// The class of the cell with the day on which a SKU runs out.
+    fn urgency(line: &ReorderLine) -> &'static str {
+        match line.days_left {
+            _ if line.available <= 0 => "bad",
+            Some(days) if days < 14.0 => "warn",
+            Some(_) => "",
+            None => "soft",
         }
     }
 

@@ -1,10 +1,11 @@
-//! The page `rules`: the allocation policies. A form is one policy, and keeps the settings that it does not show.
+//! The page `rules`: the allocation policies. A form sets one policy for each of its patterns, and keeps the settings that it does not show.
 
 use std::collections::BTreeMap;
 
 use askama::Template;
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
+use types::limits::POLICIES_MAX;
 use types::policy::matches_sku;
 
 use super::{Route, changes, channels};
@@ -175,13 +176,27 @@ impl Rules {
     }
 }
 
-#[derive(Deserialize)]
-struct PageParams {
-    /// The pattern of the rule to edit or to make.
-    rule: Option<String>,
-    /// A SKU whose rule is to be edited.
-    #[serde(rename = "for")]
-    sku: Option<String>,
+/// The patterns of a request: those of `rule`, and one for each product in `for` and `sku`.
+fn patterns(visit: &Visit) -> Result<Vec<String>, Rejection> {
+    let pattern = |(name, value): (String, String)| match name.as_str() {
+        "rule" => Some(value.trim().to_owned()),
+        // Patterns have no escape, and `?` is the narrowest match for a star.
+        "for" | "sku" => Some(value.replace('*', "?")),
+        _ => None,
+    };
+    let mut all: Vec<String> = visit.fields().into_iter().filter_map(pattern).collect();
+    all.retain(|pattern| !pattern.is_empty());
+    check_count(all.len())?;
+    Ok(all)
+}
+
+fn check_count(rules: usize) -> Result<(), Rejection> {
+    if rules > POLICIES_MAX {
+        return Err(Rejection::new(format!(
+            "You can have {POLICIES_MAX} rules, and each selected product takes one. Use a pattern such as TEE-*, or remove other rules."
+        )));
+    }
+    Ok(())
 }
 
 #[derive(Template)]
@@ -189,19 +204,21 @@ struct PageParams {
 struct RulesPage<'a> {
     visit: &'a Visit,
     rules: &'a Rules,
+    /// The rule of the first pattern.
     rule: Rule,
+    patterns: Vec<String>,
     is_new: bool,
     shops: Vec<String>,
 }
 
 async fn page(visit: &Visit) -> Outcome {
-    let PageParams { rule, sku } = visit.input()?;
+    let mut patterns = patterns(visit)?;
+    if patterns.is_empty() {
+        patterns.push(ALL.into());
+    }
     let rules: Rules = visit.fetch(calls::get_policies().read_as()).await?;
-    let pattern = rule
-        .map(|pattern| pattern.trim().into())
-        .or(sku.map(|sku| rules.of(&sku).sku))
-        .unwrap_or_else(|| ALL.to_string());
-    let is_new = rules.policies.iter().all(|rule| rule.sku != pattern);
+    let pattern = patterns.first().cloned().unwrap_or_default();
+    let is_new = rules.policies.iter().all(|rule| !patterns.contains(&rule.sku));
     let shops = channels::in_use(visit)
         .await?
         .into_iter()
@@ -209,13 +226,12 @@ async fn page(visit: &Visit) -> Outcome {
         .map(|shop| shop.name)
         .collect();
     let rule = Rule { sku: pattern.clone(), ..rules.of(&pattern) };
-    reply::page("Rules", &RulesPage { visit, rules: &rules, rule, is_new, shops })
+    reply::page("Rules", &RulesPage { visit, rules: &rules, rule, patterns, is_new, shops })
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct RuleForm {
-    rule: String,
     /// The version that the person saw.
     version: u64,
     stock: String,
@@ -225,9 +241,9 @@ struct RuleForm {
 }
 
 impl RuleForm {
-    fn apply(&self, visit: &Visit, rules: &mut Rules) -> Result<(), Rejection> {
+    fn apply(&self, visit: &Visit, pattern: &str, rules: &mut Rules) -> Result<(), Rejection> {
         let (mut rule, shops) =
-            (Rule { sku: self.rule.clone(), ..rules.of(&self.rule) }, visit.values("shop"));
+            (Rule { sku: pattern.into(), ..rules.of(pattern) }, visit.values("shop"));
         let index = rules.policies.iter().position(|candidate| candidate.sku == rule.sku);
         let position = index
             .inspect(|position| drop(rules.policies.remove(*position)))
@@ -271,7 +287,14 @@ async fn save(visit: &Visit) -> Outcome {
     let form: RuleForm = visit.input()?;
     let mut rules: Rules = visit.fetch(calls::get_policies().read_as()).await?;
     let before = rules.policies.clone();
-    form.apply(visit, &mut rules)?;
+    let mut patterns = patterns(visit)?;
+    if patterns.is_empty() {
+        return Err(Rejection::new("Choose the products of the rule."));
+    }
+    for pattern in &patterns {
+        form.apply(visit, pattern, &mut rules)?;
+    }
+    check_count(rules.policies.len())?;
     // If nothing differs, the newer version may be an earlier try of this very form.
     if rules.version != form.version && rules.policies != before {
         let reason = "Somebody has changed the rules since you opened this page. Nothing was saved. Reload it to see theirs.";
@@ -286,6 +309,7 @@ async fn save(visit: &Visit) -> Outcome {
         });
     }
     let done = Done::new(if form.remove { "The rule is removed." } else { "The rule is saved." });
-    let shown = if form.remove || form.rule == ALL { "" } else { &form.rule };
-    Ok(changes::undoable(done, change).then(address("rules", &[("rule", shown)])).into())
+    patterns.retain(|pattern| !form.remove && pattern != ALL);
+    let shown: Vec<_> = patterns.iter().map(|pattern| ("rule", pattern.as_str())).collect();
+    Ok(changes::undoable(done, change).then(address("rules", &shown)).into())
 }

@@ -130,11 +130,11 @@ codes! {
         "A message to {recipient} could not be sent.",
         "Check the mail or the chat under Settings, or in the config file. Then send a test message.";
     WorkersStuck = workers_stuck(topic, group): Topic, Warning, OpenTopic,
-        "The workers {group} leave a message of {topic} unfinished.",
-        "Start them again.";
+        "A connected app ({group}) has not finished a message of {topic}.",
+        "Restart the app.";
     DeadMessages = dead_messages(topic, group, messages): Topic, Warning, OpenTopic,
-        "The workers {group} have given up {messages:message} of {topic}.",
-        "Fix the cause, then redrive or delete the dead letters.";
+        "A connected app ({group}) could not process {messages:message} of {topic}.",
+        "Fix the cause, then retry or delete the failed messages.";
     RestoredCopy = restored_copy(): Setup, Warning, ActivateCopy,
         "This cluster is a restored copy. It updates no shop, reads no queue, sends no message and makes no backup.",
         "After a drill, delete it. If it replaces the original, stop all servers of the original and activate it.";
@@ -606,16 +606,16 @@ codes! {
         "Open the listing in the shop. If it is marked as out of stock, save it again. If it is blocked, fix the errors shown there. If its location takes no online orders, allow them, or set “Sells online” to false under “More” in the shop's connection.",
         "The setting is `api.sells_online`.";
     ListingUnknown = listing_unknown(channel, product, listing): Uncontrolled, Critical, LinkListings,
-        "{channel} sells< {product} in> a listing that was not known here: {listing}.",
+        "{channel} sells< {product} in> a listing that was not known here<: {listing}>.",
         "Link the listing, or end it in the shop.";
     ListingUnlinked = listing_unlinked(channel, product, listing): Uncontrolled, Warning, LinkListings,
-        "{channel} sells< {product} in> a listing that gets no quantity: {listing}.",
+        "{channel} sells< {product} in> a listing that gets no quantity<: {listing}>.",
         "Link the listing, or end it in the shop. Dismiss this if it has stock of its own.";
     ListingUntracked = listing_untracked(channel, product, listing): Uncontrolled, Warning, LinkListings,
         "{channel} sells {product} without tracking its stock, so it never sells out.",
         "Switch on stock tracking for the listing in the shop.";
     ListingOtherSku = listing_other_sku(channel, product, listing): Uncontrolled, Warning, LinkListings,
-        "At {channel}, the listing {listing} gets the quantity of {product}, and names another SKU.",
+        "At {channel}, the listing< {listing}> that gets the quantity of {product} names another SKU.",
         "Link it to the right SKU.";
     ListingOtherLocation = listing_other_location(channel, product, listing): Uncontrolled, Warning, OpenSku,
         "{channel} also stocks {product} at a location where it gets no quantity.",

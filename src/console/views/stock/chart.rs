@@ -2,8 +2,6 @@
 
 use std::fmt::Write as _;
 
-use jiff::civil::Date;
-
 use crate::filters::grouped;
 use model::stock::StockDay;
 
@@ -42,14 +40,9 @@ impl Chart {
             let _ = write!(line, "{},{depth} {},{depth} ", n * DAY, (n + 1) * DAY);
         }
         let day = |day: &StockDay| {
-            let date = day
-                .day
-                .parse()
-                .map_or(day.day.clone(), |date: Date| date.strftime("%b %-d").to_string());
-            let words =
-                format!("{date}: {} available, {} sold", grouped(day.available), grouped(day.sold));
+            let words = format!("{} available, {} sold", grouped(day.available), grouped(day.sold));
             ChartDay {
-                date,
+                date: day.day.clone(),
                 words,
                 bar: (day.sold.max(0).saturating_mul(100) / most_sold).max(day.sold.clamp(0, 1)),
             }

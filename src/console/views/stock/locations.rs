@@ -5,6 +5,7 @@ use serde::Deserialize;
 
 use crate::filters::{self, isolated};
 use crate::reply::{self, Done, Outcome, Rejection};
+use crate::views::channels;
 use crate::visit::Visit;
 use client::calls;
 use model::OpenEnum;
@@ -53,7 +54,11 @@ pub(in crate::views) async fn all(
 }
 
 pub(super) async fn page(visit: &Visit) -> Outcome {
-    reply::page("Locations", &LocationsPage { visit, locations: all(visit, false).await? })
+    let (mut locations, shops) = (all(visit, false).await?, channels::in_use(visit).await?);
+    for location in &mut locations {
+        location.shops.retain(|name| shops.iter().any(|shop| shop.name == *name));
+    }
+    reply::page("Locations", &LocationsPage { visit, locations })
 }
 
 pub(super) async fn set_kind(visit: &Visit) -> Outcome {
@@ -66,5 +71,5 @@ pub(super) async fn set_kind(visit: &Visit) -> Outcome {
     let location = Some(location).filter(|name| !name.trim().is_empty());
     let location = location.ok_or_else(|| Rejection::new("Enter the name of the location."))?;
     visit.call(calls::put_location_kind(&location, &LocationEdit { kind })).await?;
-    Ok(Done::new(format!("The kind of {} is saved.", isolated(&location))).into())
+    Ok(Done::new(format!("The location {} is saved.", isolated(&location))).into())
 }

@@ -1,4 +1,4 @@
-//! The home page: all SKUs, with a search and filters. `sku` is the page of one, and `edit` has the actions of both.
+//! The page `stock`: all SKUs, with a search and filters. `sku` is the page of one, and `edit` has the actions of both.
 //! `new`, `selected` and `locations` are further pages, and `movements` records what is typed on them.
 
 mod chart;
@@ -7,9 +7,11 @@ mod edit;
 pub(super) mod locations;
 mod movements;
 mod new;
+mod picker;
 mod selected;
 mod shown;
 mod sku;
+mod variants;
 
 use std::collections::BTreeSet;
 
@@ -23,11 +25,14 @@ use crate::visit::Visit;
 use client::calls;
 use model::export::ExportFilters;
 use model::page::ListPage;
+use model::report::StockTotals;
 use model::stock::{SkuFilters, StockDetails};
 
 pub(super) const ROUTES: &[Route] = routes![
     page "stock" => list,
     page "stock/sku" => sku::page,
+    page "stock/totals" => totals,
+    page "stock/picker" => picker::suggest,
     page "stock/export" => export,
     page "stock/locations" => locations::page,
     page "stock/new" => new::page,
@@ -132,6 +137,20 @@ struct StockPage<'a> {
     skus: ListPage<StockDetails>,
 }
 
+impl StockPage<'_> {
+    /// Only a list that is sorted by name has the variants of a product together.
+    fn rows(&self) -> Vec<variants::Row<'_>> {
+        let mut rows = variants::rows(&self.skus.items, self.wanted.direction("name").is_some());
+        let len = rows.len();
+        for (index, (_, group, _)) in rows.iter_mut().enumerate() {
+            let Some(group) = group else { continue };
+            group.may_be_cut = index == 0 && !self.wanted.after.is_empty()
+                || index + group.variants == len && self.skus.next.is_some();
+        }
+        rows
+    }
+}
+
 async fn list(visit: &Visit) -> Outcome {
     let params: PageParams = visit.input()?;
     let ExportFilters { search, location, only, archived } = params.export_filters();
@@ -153,7 +172,8 @@ async fn list(visit: &Visit) -> Outcome {
         for stock in &mut skus.items {
             (stock.total, stock.sellable) = (stock.at(location), None);
             stock.locations.retain(|at, _| at == location);
-            stock.location_kinds.retain(|at, _| at == location);
+            // At the chosen location, a supplier's units are the units on hand.
+            stock.location_kinds.retain(|at, role| at == location && role.read_only);
         }
     }
     let mut shops = channels::in_use(visit).await?;
@@ -161,6 +181,19 @@ async fn list(visit: &Visit) -> Outcome {
     shops.retain(|shop| shop.erp.is_none() || shop.definition.pushes);
     let shops = shops.into_iter().map(|shop| shop.name).take(SHOPS_MAX).collect();
     reply::page("Stock", &StockPage { visit, wanted: params, shops, locations, skus })
+}
+
+#[derive(Template)]
+#[template(path = "stock/totals.html")]
+struct TotalsPart {
+    totals: StockTotals,
+}
+
+/// The totals need a second pass over all SKUs, so the list does not wait for them.
+async fn totals(visit: &Visit) -> Outcome {
+    let params: PageParams = visit.input()?;
+    let totals = visit.fetch(calls::report_totals().query(&params.export_filters())).await?;
+    reply::parts(&TotalsPart { totals })
 }
 
 async fn export(visit: &Visit) -> Outcome {

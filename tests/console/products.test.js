@@ -1,0 +1,89 @@
+// Promise: a merchant finds, groups and selects products by their names, also on a phone.
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { Node, Shop, TOKENS, eventually, inspect, open, sees, stop } from "./world.js";
+
+const NAMES = ["Apron - Large", "Apron - Small", "Blue mug", "Bowl (Sand)", "Bowl (White)", "Candle - Tall", "Dish", "Egg cup"];
+let node, shop, page;
+const button = (name) => page.getByRole("button", { name });
+const texts = async (selector) => (await page.locator(selector).allInnerTexts()).map((text) => text.replace(/\s+/g, " ").trim());
+
+before(async () => {
+  [node, shop] = await Promise.all([Node.found(), Shop.start("shopify", "--items", "8", "--quantity", "10")]);
+  await shop.connect(node);
+  for (const [n, name] of NAMES.entries()) await node.api("PUT", `/v1/skus/SIM-00${n + 1}`, { name });
+  await node.api("PUT", "/v1/location-kinds/acme", { kind: "supplier" });
+  await node.api("POST", "/v1/movements", { movements: [{ id: "1", kind: "receipt", sku: "SIM-008", quantity: 500, location: "acme" }] });
+  page = await open(node, TOKENS.owner, { timezoneId: "America/Los_Angeles" });
+});
+after(stop);
+
+test("variants are grouped, and totals follow the search without a supplier's units", async () => {
+  await page.goto("stock");
+  await sees(page, "8 products · 80 on hand · 80 available");
+  assert.deepEqual(await texts("tr.group"), ["Apron 2 variants 20 20", "Bowl 2 variants 20 20"]);
+  assert.deepEqual(await texts("#sku-SIM-008 .on-hand"), ["10 500 at suppliers"]);
+  await inspect(page, "stock-variants");
+  await page.getByRole("searchbox").fill("apron");
+  await sees(page, "2 products · 20 on hand · 20 available");
+});
+
+test("six products fit a phone's first screen, in the same columns", async () => {
+  await page.setViewportSize({ width: 390, height: 700 });
+  await page.goto("stock");
+  const { y, height } = await page.locator("#sku-SIM-006").boundingBox();
+  assert.ok(y + height <= 700, `the sixth product ends at ${y + height}`);
+  const edges = await page.locator("td.available").evaluateAll((cells) => cells.map((cell) => Math.round(cell.getBoundingClientRect().x)));
+  assert.equal(new Set(edges).size, 1);
+  await page.setViewportSize({ width: 1440, height: 900 });
+});
+
+test("a rule for a selection or a product leaves the others alone", async () => {
+  await page.goto("stock");
+  await page.getByLabel("Select the variants of Apron").check();
+  await button("Set a rule").click();
+  await page.waitForURL(/rules/);
+  await page.getByLabel("Safety stock on shopify").fill("2");
+  await button("Save the rule").click();
+  await sees(page, "The rule is saved");
+  await page.goto("stock/sku?sku=SIM-003");
+  await page.getByRole("link", { name: "Set a rule" }).click();
+  await page.waitForURL(/rules/);
+  await page.getByLabel("At most on shopify").fill("3");
+  await button("Save the rule").click();
+  await shop.shows({ "SIM-001": 8, "SIM-002": 8, "SIM-003": 3, "SIM-004": 10 });
+});
+
+test("the picker enters a SKU by the mouse and by the keyboard", async () => {
+  await page.goto("stock/sku?sku=SIM-007");
+  await page.getByText("Make it a bundle").click();
+  await page.getByLabel("SKU of a part").fill("mug blue");
+  await page.getByRole("option", { name: "Blue mug" }).click();
+  assert.equal(await page.getByLabel("SKU of a part").inputValue(), "SIM-003");
+  await page.goto("count");
+  await page.locator("#scan").fill("bowl");
+  await page.getByRole("option", { name: "White" }).waitFor();
+  for (const key of ["ArrowDown", "ArrowDown", "Enter"]) await page.keyboard.press(key);
+  assert.equal(await page.locator("#list").inputValue(), "SIM-005\n");
+});
+
+// West of Greenwich, a day that is read as midnight UTC becomes the day before.
+test("a day has the format of all times", async () => {
+  await node.run("stock", "document", "create", "PO-1", "SIM-001=5", "--due", "2099-01-31");
+  await page.goto("receive");
+  await sees(page, "Jan 31, 2099");
+});
+
+test("a switch shows and hides the pictures of HTTPS sites", async () => {
+  const picture = "https://pictures.invalid/mug.svg";
+  await page.route(picture, (route) => route.fulfill({ contentType: "image/svg+xml", body: '<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9"/>' }));
+  await node.api("PUT", "/v1/skus/SIM-003", { picture });
+  for (const [checked, widths] of [[true, [9]], [false, []]]) {
+    await page.goto("settings");
+    await page.getByRole("switch", { checked: !checked }).click();
+    await page.getByRole("switch", { checked }).waitFor();
+    await page.goto("stock?search=SIM-003");
+    await eventually(async () => assert.deepEqual(await page.locator("img.picture").evaluateAll((all) => all.map((image) => image.naturalWidth)), widths));
+  }
+  assert.deepEqual(page.faults, []);
+});
