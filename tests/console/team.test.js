@@ -159,7 +159,7 @@ task("Ann", "order what runs out, and receive it", async () => {
   await fill({ Supplier: "Acme", Due: "2031-01-31" });
   await inspect(page, "purchase");
   await press("Create the purchase order");
-  await sees(page, "From Acme. Due 2031-01-31.");
+  await sees(page, "From Acme. Due Jan 31, 2031.");
   await press("All arrived");
   await shop.shows({ "SIM-003": 30 });
 });
