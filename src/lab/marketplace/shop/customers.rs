@@ -101,7 +101,7 @@ fn visit(inner: &Arc<ShopInner>) {
     let bought = inner.transact(|state, now| {
         let mut random = Random::new(state.customers.next_u64());
         let shown = (0..state.book.items.len()).map(|item| state.book.on_sale(item));
-        let mut basket = basket(shown, &mut random, line_max);
+        let mut basket = basket(shown.take(inner.options.random_items_max), &mut random, line_max);
         if inner.options.kind == ShopKind::Walmart {
             state.book.keep_one_place(&mut basket);
         }
@@ -244,14 +244,16 @@ fn wait(faults: &ShopFaults, random: &mut Random) -> Duration {
 }
 
 async fn follow(inner: Arc<ShopInner>, order: u64, steps: Vec<(Duration, OrderStep)>) {
+    let items_max = inner.options.random_items_max;
     for (after, step) in steps {
         tokio::select! {
             biased;
             () = inner.stop.cancelled() => break,
+            () = inner.stop_changes.cancelled() => break,
             () = sleep(after) => {}
         }
-        let changed =
-            inner.transact(|state, now| Ok(((), step.take(&mut state.book, order, now)?)));
+        let changed = inner
+            .transact(|state, now| Ok(((), step.take(&mut state.book, order, items_max, now)?)));
         if let Err(error) = changed {
             // A test that uses the same shop may have changed the order first.
             tracing::debug!(order, %error, "a change of an order was too late");
@@ -261,7 +263,13 @@ async fn follow(inner: Arc<ShopInner>, order: u64, steps: Vec<(Duration, OrderSt
 }
 
 impl OrderStep {
-    fn take(&self, book: &mut OrderBook, order: u64, now: Millis) -> Result<ShopChange, ShopError> {
+    fn take(
+        &self,
+        book: &mut OrderBook,
+        order: u64,
+        items_max: usize,
+        now: Millis,
+    ) -> Result<ShopChange, ShopError> {
         match self {
             Self::Pay => book.pay(order, now),
             Self::RequestCancel => book.request_cancel(order, now),
@@ -285,7 +293,7 @@ impl OrderStep {
             Self::Edit { seed } => {
                 let mut random = Random::new(*seed);
                 let adds = random.chance(0.5);
-                let shown = book.items.iter().map(|item| item.units);
+                let shown = book.items.iter().take(items_max).map(|item| item.units);
                 let more = basket(shown, &mut random, 1);
                 if adds && let Some((item, units)) = more.first() {
                     return book.add_line(order, *item, *units, now);

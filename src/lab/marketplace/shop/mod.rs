@@ -130,6 +130,7 @@ impl SimulatedShop {
             move_pace: watch::Sender::new(options.moves_per_second),
             outage: watch::Sender::new(Outage::None),
             stop: CancellationToken::new(),
+            stop_changes: CancellationToken::new(),
             tasks: TaskTracker::new(),
             arrivals: ReceivedCalls::default(),
             client: client(),
@@ -185,6 +186,11 @@ impl SimulatedShop {
     pub fn stop_selling(&self) {
         self.set_orders_per_second(0.0);
         self.inner.move_pace.send_replace(0.0);
+    }
+
+    /// Drops the planned changes of all random orders, also of later ones.
+    pub fn drop_planned_changes(&self) {
+        self.inner.stop_changes.cancel();
     }
 
     /// Sets the random faults.

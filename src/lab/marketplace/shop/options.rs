@@ -216,6 +216,8 @@ pub struct ShopOptions {
     pub moves_per_second: f64,
     /// Most units of one SKU in an order line of a random customer.
     pub line_quantity_max: u32,
+    /// Random orders and their edits choose only among this many items, from the first on.
+    pub random_items_max: usize,
     /// The seed of every random choice. It does not fix the time at which a choice is made.
     pub seed: u64,
     /// Divides the pauses before retries: with 1000, five hours become about 18 seconds.
@@ -291,6 +293,7 @@ impl ShopOptions {
             orders_per_second: 0.0,
             moves_per_second: 0.0,
             line_quantity_max: 3,
+            random_items_max: usize::MAX,
             seed: 1,
             time_scale: 1.0,
             handshake_retry: Duration::from_secs(1),

@@ -46,6 +46,8 @@ pub(super) struct ShopInner {
     /// What the API does to calls.
     pub(super) outage: watch::Sender<Outage>,
     pub(super) stop: CancellationToken,
+    /// Ends the planned changes of orders.
+    pub(super) stop_changes: CancellationToken,
     pub(super) tasks: TaskTracker,
     pub(super) arrivals: ReceivedCalls,
     pub(super) client: HttpClient,
