@@ -13,10 +13,10 @@ use super::shops::DemoShops;
 pub(super) struct FalseAlarms(pub(super) BTreeSet<String>);
 
 impl FalseAlarms {
-    /// Adds the false alarms that the first node reports now.
+    /// Adds the false alarms that a node reports now.
     pub(super) async fn look(&mut self, nodes: &Nodes, shops: &DemoShops) -> Result<(), String> {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        let attention = nodes.node(0).call("GET", "/v1/attention", None).await?;
+        let attention = nodes.steady().call("GET", "/v1/attention", None).await?;
         for group in attention["groups"].as_array().into_iter().flatten() {
             for item in group["items"].as_array().into_iter().flatten() {
                 let (shop, sku) = (text(&item["channel"]), text(&item["sku"]));

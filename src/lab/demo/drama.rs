@@ -1,5 +1,4 @@
-//! The events of the demo besides orders: a quantity is edited in a shop, a last unit is sold, and the leader is killed
-//! and restarted.
+//! The events of the demo besides orders: the steps of its script, and the visitor's actions.
 
 use std::time::Duration;
 
@@ -7,108 +6,169 @@ use tokio::time::Instant;
 
 use super::nodes::Nodes;
 use super::offers::Offers;
+use super::page::Action;
 use super::shops::DemoShops;
+use super::signed::SignedShirt;
 use super::story::Story;
-use super::{DemoOptions, last_unit};
+use super::{DemoOptions, goods};
 
-/// The time until the leader is killed, if the demo has no end.
+/// The time from the first orders until the leader is killed, if the demo has no end.
 const KILL_AFTER: Duration = Duration::from_secs(20);
-/// The time until a killed node is restarted.
+/// The time until a node is restarted, if the script or the visitor killed it.
 const BACK_AFTER: Duration = Duration::from_secs(3);
+const VISITOR_BACK_AFTER: Duration = Duration::from_secs(10);
+/// The longest time for which customers wait until all listings have stock.
+const STOCKED_WITHIN: Duration = Duration::from_secs(60);
 
-/// The events that are still to come.
-pub(super) struct Drama {
-    /// True once the shops have had their first orders and their edit.
-    has_begun: bool,
-    last_unit_at: Option<Instant>,
-    kill_at: Option<Instant>,
-    back_at: Option<(usize, Instant)>,
-    victim: Option<String>,
+/// The steps of the script, in order.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Step {
+    Race,
+    Receive,
+    Open,
+    Edit,
+    Kill,
+    End,
 }
 
-impl Drama {
-    /// The last unit is sold after a quarter of the time. The leader is killed after half of it.
-    pub(super) fn new(options: &DemoOptions, began: Instant) -> Self {
-        let kill_after = options.seconds.map_or(KILL_AFTER, |s| Duration::from_secs(s) / 2);
-        let has_customers = options.rate > 0.0;
-        Self {
-            has_begun: false,
-            last_unit_at: has_customers.then_some(began + kill_after / 2),
-            kill_at: (!options.calm).then_some(began + kill_after),
-            back_at: None,
-            victim: None,
-        }
+/// The progress of the events.
+pub(super) struct Drama<'a> {
+    options: &'a DemoOptions,
+    shops: &'a DemoShops,
+    next: Step,
+    /// The time of the first orders. Before them, the start of the script.
+    began: Instant,
+    signed: SignedShirt,
+    back_at: Option<(usize, Instant)>,
+}
+
+impl<'a> Drama<'a> {
+    pub(super) fn new(options: &'a DemoOptions, shops: &'a DemoShops) -> Self {
+        let signed = SignedShirt::default();
+        Self { options, shops, next: Step::Race, began: Instant::now(), signed, back_at: None }
     }
 
-    /// Runs an event that is due. `each` is the rate of orders in each shop.
+    /// Runs the events that are due.
     pub(super) async fn play(
         &mut self,
         nodes: &mut Nodes,
-        shops: &DemoShops,
         offers: &Offers,
-        each: f64,
         story: &mut Story,
     ) -> Result<(), String> {
-        if !self.has_begun && offers.is_stocked() {
-            self.has_begun = true;
-            shops.sell_first();
-            if let Some(shop) = shops.edit_by_hand() {
-                // If no leader takes this request, the regular reading finds the edit.
-                let _ = nodes
-                    .node(0)
-                    .call("POST", &format!("/v1/channels/{shop}/reconcile"), None)
-                    .await;
-            }
+        if self.back_at.is_some_and(|(_, at)| Instant::now() >= at) {
+            self.restart(nodes, story)?;
         }
-        let now = Instant::now();
-        if self.last_unit_at.take_if(|at| now >= *at).is_some() {
-            last_unit::sell(nodes, shops, story).await?;
-            shops.let_in(each);
-        } else if let Some((victim, _)) = self.back_at.take_if(|(_, at)| now >= *at) {
-            bring_back(nodes, victim, story)?;
-        } else if self.kill_at.take_if(|at| now >= *at).is_some() {
-            let victim = nodes.leader().await.unwrap_or(0);
-            nodes.kill(victim);
-            let region = nodes.region(victim).to_owned();
-            let others: Vec<&str> =
-                (0..nodes.count()).filter(|n| *n != victim).map(|n| nodes.region(n)).collect();
-            story.tell(&format!(
-                "{region} is killed (kill -9). It led the cluster. {} go on without it.",
-                others.join(" and ")
-            ));
-            self.victim = Some(region);
-            self.back_at = Some((victim, now + BACK_AFTER));
+        if !nodes.has_majority() {
+            return Ok(());
+        }
+        self.signed.follow(nodes, self.shops, story).await?;
+        let kill_after = self.options.seconds.map_or(KILL_AFTER, |s| Duration::from_secs(s) / 2);
+        let (elapsed, is_idle) = (self.began.elapsed(), self.signed.is_idle());
+        match self.next {
+            Step::Race => {
+                self.next = Step::Receive;
+                self.signed.prepare_race(nodes, self.shops, story).await?;
+            }
+            Step::Receive if is_idle => {
+                self.next = Step::Open;
+                self.signed.receive(nodes, self.shops, story).await?;
+            }
+            Step::Open if is_idle && (offers.is_stocked() || elapsed >= STOCKED_WITHIN) => {
+                self.next = Step::Edit;
+                self.open(nodes, story).await;
+            }
+            Step::Edit if elapsed >= kill_after / 2 => {
+                self.next = if self.options.calm { Step::End } else { Step::Kill };
+                self.edit(nodes, story).await;
+            }
+            Step::Kill if elapsed >= kill_after => {
+                self.next = Step::End;
+                // The visitor may have killed a region already.
+                if nodes.victim().is_none() {
+                    let leader = nodes.leader().await.unwrap_or(0);
+                    self.kill(nodes, leader, BACK_AFTER, story).await;
+                }
+            }
+            _ => {}
         }
         Ok(())
     }
 
-    /// Whether all events are over.
-    pub(super) const fn is_over(&self) -> bool {
-        self.last_unit_at.is_none() && self.kill_at.is_none()
-    }
-
-    /// Restarts a killed node.
-    pub(super) async fn finish(
+    /// Runs an action of the visitor.
+    pub(super) async fn act(
         &mut self,
+        action: Action,
         nodes: &mut Nodes,
         story: &mut Story,
     ) -> Result<(), String> {
-        if let Some((victim, at)) = self.back_at.take() {
-            tokio::time::sleep_until(at).await;
-            bring_back(nodes, victim, story)?;
+        match action {
+            Action::Buy(shop) => self.signed.buy(&shop, self.shops, story),
+            _ if !nodes.has_majority() => story.tell("Wait until the killed region is back."),
+            Action::Receive => self.signed.receive(nodes, self.shops, story).await?,
+            Action::Race => self.signed.prepare_race(nodes, self.shops, story).await?,
+            Action::Kill(region) => {
+                let victim = (0..nodes.count()).find(|n| nodes.region(*n) == region);
+                match victim {
+                    Some(n) if nodes.all_respond().await => {
+                        self.kill(nodes, n, VISITOR_BACK_AFTER, story).await;
+                    }
+                    Some(_) => story.tell("Only one region can be down at a time."),
+                    None => story.tell("There is no such region."),
+                }
+            }
         }
         Ok(())
     }
 
-    /// The region of the killed node.
-    pub(super) fn victim(&self) -> Option<&str> {
-        self.victim.as_deref()
+    /// Returns true once the shops have customers.
+    pub(super) const fn is_open(&self) -> bool {
+        matches!(self.next, Step::Edit | Step::Kill | Step::End)
     }
-}
 
-fn bring_back(nodes: &mut Nodes, victim: usize, story: &mut Story) -> Result<(), String> {
-    nodes.restart(victim)?;
-    let region = nodes.region(victim);
-    story.tell(&format!("{region} is started again with what is on its disk, and catches up."));
-    Ok(())
+    /// Returns true once the script has ended and the time is up.
+    pub(super) fn is_over(&self) -> bool {
+        self.next == Step::End
+            && self.options.seconds.is_some_and(|seconds| self.began.elapsed().as_secs() >= seconds)
+    }
+
+    async fn open(&mut self, nodes: &Nodes, story: &mut Story) {
+        // If this request fails, the scheduled audits begin within a minute.
+        let _ = nodes.steady().call("POST", "/v1/audits", None).await;
+        self.began = Instant::now();
+        let rate = self.options.rate;
+        self.shops.let_in(rate);
+        self.shops.sell_first();
+        story.tell(&format!(
+            "The shops are open, with {rate} orders a second. An audit checks their listings."
+        ));
+        story.tell(&format!(
+            "The listing {} is left for you to link in the console.",
+            goods::UNLINKED
+        ));
+    }
+
+    async fn edit(&self, nodes: &Nodes, story: &mut Story) {
+        let Some(shop) = self.shops.edit_by_hand() else { return };
+        story.tell(&format!(
+            "Somebody raises a quantity by hand at {shop}. stockraft will set it back."
+        ));
+        // If no leader takes this request, the regular reading finds the edit.
+        let _ = nodes.steady().call("POST", &format!("/v1/channels/{shop}/reconcile"), None).await;
+    }
+
+    async fn kill(&mut self, nodes: &mut Nodes, victim: usize, down: Duration, story: &mut Story) {
+        let role = if nodes.leader().await == Some(victim) { " It led the cluster." } else { "" };
+        nodes.kill(victim);
+        self.back_at = Some((victim, Instant::now() + down));
+        let others = if nodes.has_majority() { " The other regions take its orders." } else { "" };
+        story.tell(&format!("{} is killed (kill -9).{role}{others}", nodes.region(victim)));
+    }
+
+    /// Restarts a killed node.
+    pub(super) fn restart(&mut self, nodes: &mut Nodes, story: &mut Story) -> Result<(), String> {
+        let Some((victim, _)) = self.back_at.take() else { return Ok(()) };
+        nodes.restart(victim)?;
+        story.tell(&format!("{} restarts from its disk, and catches up.", nodes.region(victim)));
+        Ok(())
+    }
 }

@@ -1,27 +1,39 @@
 //! `stockraft demo`: a whole cluster on loopback with one process for each region, and simulated shops that send signed
 //! webhooks and receive quantities. The last unit of a product is sold, and the leader is killed.
+//!
+//! | modules | job |
+//! | --- | --- |
+//! | `nodes`, `shops`, `goods`, `supplier` | the cluster, the shops and their stock |
+//! | `drama`, `signed`, `checkouts` | the events besides orders |
+//! | `page`, `story`, `summary` | the web page and the terminal |
+//! | `rest`, `busy` | the wait before the verdict |
+//! | `verdict`, `books`, `offers`, `alarms`, `visitor` | the checks |
 #![forbid(unsafe_code)]
 
 mod alarms;
 mod books;
 mod busy;
+mod checkouts;
 mod drama;
 mod goods;
-mod last_unit;
 mod nodes;
 mod offers;
+mod page;
 mod rest;
 mod shops;
+mod signed;
 mod story;
 mod summary;
+mod supplier;
 mod verdict;
+mod visitor;
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
-use tokio::time::{Instant, MissedTickBehavior};
+use tokio::time::MissedTickBehavior;
 
 use alarms::FalseAlarms;
 use base::terminal::{StopSignals, print_line};
@@ -29,18 +41,24 @@ use busy::LatenessMeter;
 use drama::Drama;
 use nodes::Nodes;
 use offers::Offers;
+use page::DemoPage;
 use shops::DemoShops;
 use story::Story;
+use visitor::{Influence, VisitorMovements};
 
 /// The least opening stock of each SKU.
-const UNITS_MIN: i32 = 500;
+const UNITS_MIN: i32 = 1000;
 /// A long run has one unit of each SKU for this many orders. Customers buy about half of these units.
-const ORDERS_PER_UNIT: f64 = 3.0;
+const ORDERS_PER_UNIT: f64 = 1.5;
 /// The buffer of each SKU in every shop. On a busy machine, two shops would sell the last unit before either receives
 /// the new quantity.
 const BUFFER: i64 = 5;
-/// The SKUs that customers buy. One more has a single unit: [`last_unit`].
-const SKUS: u64 = 24;
+/// The SKUs that customers buy. Walmart's rate limit allows three updates a second, so more would delay the start and the verdict.
+const SKUS: u64 = 12;
+/// One more SKU, which random customers do not buy: [`signed`].
+const SIGNED: &str = "TEE-SIGNED";
+/// The time between two updates of the events and the page.
+const FRAME: Duration = Duration::from_millis(100);
 
 /// The options of the demo.
 #[derive(Args)]
@@ -56,7 +74,7 @@ pub struct DemoOptions {
     )]
     channels: Vec<String>,
     /// Orders per second, across all channels.
-    #[arg(long, default_value_t = 20.0)]
+    #[arg(long, default_value_t = 5.0)]
     rate: f64,
     /// Stops after this time; by default at Ctrl-C.
     #[arg(long)]
@@ -64,7 +82,7 @@ pub struct DemoOptions {
     /// The directory of the nodes' data; by default a temporary one.
     #[arg(long)]
     dir: Option<PathBuf>,
-    /// The first port. Each node uses three.
+    /// The first port. Each node uses three, and the demo's page one.
     #[arg(long, default_value_t = 18080)]
     base_port: u16,
     /// Does not kill any node.
@@ -103,11 +121,12 @@ pub async fn run(options: DemoOptions) -> Result<(), String> {
         None => (std::env::temp_dir().join(format!("stockraft-demo-{}", std::process::id())), true),
     };
     nodes::refuse_earlier_demo(&dir, &options.regions)?;
+    let page = DemoPage::serve(options.base_port.saturating_add(3)).await?;
     let shops = DemoShops::open(&options).await?;
     let mut story = Story::new(options.details);
     story::begin(shops.count(), &options);
     let mut nodes = Nodes::start(&options, &dir, &shops).await?;
-    let outcome = act(&options, &mut nodes, &shops, &mut story).await;
+    let outcome = Box::pin(act(&options, &mut nodes, &shops, &mut story, page)).await;
     nodes.stop().await;
     shops.close().await;
     if temporary && outcome.is_ok() {
@@ -124,6 +143,7 @@ async fn act(
     nodes: &mut Nodes,
     shops: &DemoShops,
     story: &mut Story,
+    mut page: DemoPage,
 ) -> Result<(), String> {
     nodes.found().await?;
     stock_up(nodes, shops, options.units()).await?;
@@ -131,79 +151,70 @@ async fn act(
     let mut offers = Offers::new(shops, options.units());
     let mut alarms = FalseAlarms::default();
     shops.subscribe(nodes)?;
-    let each = options.rate / f64::from(u32::try_from(shops.count()).unwrap_or(1));
     shops.subscribed().await;
-    shops.let_in(each);
     let machine = LatenessMeter::watch();
-    let began = Instant::now();
     let mut signals = StopSignals::catch().with_hangup();
-    story.open(nodes, options);
-    let mut end = options.seconds.map(|seconds| began + Duration::from_secs(seconds));
-    let mut drama = Drama::new(options, began);
-    let mut every = tokio::time::interval(Duration::from_secs(1));
-    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    loop {
-        tokio::select! {
-            _ = every.tick() => {}
+    story.open(nodes, options, &page.url);
+    let mut drama = Drama::new(options, shops);
+    let (mut movements, mut failed_events) = (VisitorMovements::default(), Vec::new());
+    let [mut frames, mut seconds] = [FRAME, Duration::from_secs(1)].map(tokio::time::interval);
+    frames.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    seconds.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    while !drama.is_over() {
+        let outcome = tokio::select! {
             () = signals.received() => break,
+            _ = frames.tick() => drama.play(nodes, &offers, story).await,
+            Some(action) = page.actions.recv(), if drama.is_open() => drama.act(action, nodes, story).await,
+            _ = seconds.tick(), if nodes.has_majority() => {
+                offers.look(shops);
+                movements.follow(nodes, shops, &mut offers).await;
+                // The next look repeats a failed one.
+                let _ = alarms.look(nodes, shops).await;
+                story.go_on(nodes, shops, &mut offers).await;
+                supplier::restock(nodes, shops, &mut offers, options.units()).await
+            }
+        };
+        if let Err(error) = outcome {
+            story.tell(&format!("Error: {error}"));
+            failed_events.push(error);
         }
-        if drama.is_over() && end.is_some_and(|end| Instant::now() >= end) {
-            break;
-        }
-        offers.look(shops);
-        // The node may be the killed one.
-        let _ = alarms.look(nodes, shops).await;
-        let scene = Instant::now();
-        tokio::select! {
-            played = drama.play(nodes, shops, &offers, each, story) => played?,
-            () = signals.received() => break,
-        }
-        // An event delays the end, because there are no orders during it.
-        end = end.map(|end| end + scene.elapsed());
-        story.go_on(nodes, shops, &mut offers).await;
+        page.show(nodes, shops, story, drama.is_open());
     }
-    drama.finish(nodes, story).await?;
+    drop(page);
+    drama.restart(nodes, story)?;
     story.close();
+    movements.follow(nodes, shops, &mut offers).await;
     let unsettled = rest::settle(nodes, shops, &mut offers, &machine, options.late_webhooks).await;
-    let findings = verdict::find(nodes, shops, &mut offers, alarms).await?;
+    let influence = Influence::find(nodes);
+    let findings =
+        verdict::find(nodes, shops, &mut offers, alarms, failed_events, influence).await?;
     if machine.is_busy() {
         print_line(
             "This machine was busy with other work. On an idle one everything takes less time.",
         );
     }
-    findings.print(story.has_details(), drama.victim());
+    findings.print(story.has_details(), nodes.victim());
     if let Some(awaited) = unsettled {
         return Err(format!("this was judged while something was still on its way: {awaited}"));
     }
     findings.judge()?;
-    print_line("  every promise was kept");
+    print_line(findings.conclusion());
     Ok(())
 }
 
 /// Maps every SKU to every shop, and books the opening stock.
 async fn stock_up(nodes: &Nodes, shops: &DemoShops, units: i64) -> Result<(), String> {
-    let node = nodes.node(0);
+    let node = nodes.steady();
     for n in 0..=SKUS {
         let name = sku(n);
-        let mapping = json!({ "listings": shops.listings(n), "name": goods::name(n), "barcode": goods::barcode(n) });
+        let mapping = json!({ "listings": shops.listings(n), "name": goods::name(n), "barcode": goods::barcode(n), "cost": goods::cost(n) });
         node.call("PUT", &format!("/v1/skus/{name}"), Some(&mapping)).await?;
-        if n < SKUS {
-            shops.warehouse.receive(&name, units);
-        }
     }
-    receive(nodes, "opening", units).await
+    let opening: Vec<_> = (0..SKUS).map(|n| (sku(n), units)).collect();
+    supplier::record(nodes, shops, &opening).await
 }
 
-/// Books a receipt of every SKU.
-async fn receive(nodes: &Nodes, what: &str, units: i64) -> Result<(), String> {
-    let receipts = (0..SKUS).map(sku).map(
-        |sku| json!({ "id": format!("{what}-{sku}"), "kind": "receipt", "sku": sku, "quantity": units }),
-    );
-    let body = json!({ "movements": receipts.collect::<Vec<_>>(), "atomic": true });
-    nodes.node(0).call("POST", "/v1/movements", Some(&body)).await.map(drop)
-}
-
-/// The name of a SKU. The last one has a single unit.
+/// The name of a SKU. The last one is the signed T-shirt.
 fn sku(n: u64) -> String {
-    if n == SKUS { "TEE-SIGNED".into() } else { format!("TEE-{n:02}") }
+    if n == SKUS { SIGNED.into() } else { format!("TEE-{n:02}") }
 }

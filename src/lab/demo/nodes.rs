@@ -9,27 +9,32 @@ use testkit::http::Http;
 use testkit::{Node, Token, leader_of, try_found};
 
 use super::shops::DemoShops;
-use super::{BUFFER, DemoOptions, SKUS, sku};
+use super::{BUFFER, DemoOptions, SIGNED};
 
+/// The visitor's token.
 const TOKEN: &str = "demo-token-0123456789abcdef";
-const TOKENS: [Token; 1] =
-    [Token { name: "demo", secret: TOKEN, scopes: &["read", "write", "admin"] }];
+/// The name and the secret of the demo's own token, which tells its changes from the visitor's.
+pub(super) const SCRIPT: &str = "demo-script";
+const SCRIPT_TOKEN: &str = "script-token-fedcba9876543210";
+const TOKENS: [Token; 2] = [
+    Token { name: SCRIPT, secret: SCRIPT_TOKEN, scopes: &["read", "write", "admin"] },
+    Token { name: "demo", secret: TOKEN, scopes: &["read", "write", "admin"] },
+];
 /// A laptop may have little free disk, and the console should soon know how fast products sell.
 const SETTINGS: &str =
     "\n[ingest]\nmin_free_disk = \"64MiB\"\n[allocation]\nmeasure_every = \"30s\"\n";
 /// How long a node may take to start, to answer and to end.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// The policies in a node's config. Every shop offers the single unit of the last SKU. All others are split.
+/// The policies in a node's config. Every shop offers all units of the signed T-shirt. All others are split.
 fn policies(shops: &DemoShops) -> String {
-    let last = sku(SKUS);
     let each = |value: i64| {
         let sellers = shops.kinds().into_iter();
         let each = sellers.map(|(name, _)| format!("\"{name}\" = {value}"));
         each.collect::<Vec<_>>().join(", ")
     };
     format!(
-        "\n[[policy]]\nsku = \"{last}\"\nmode = \"shared\"\n\
+        "\n[[policy]]\nsku = \"{SIGNED}\"\nmode = \"shared\"\n\
              \n[[policy]]\nsku = \"*\"\nmode = \"split\"\nweights = {{ {} }}\nbuffers = {{ {} }}\n",
         each(1),
         each(BUFFER)
@@ -37,7 +42,11 @@ fn policies(shops: &DemoShops) -> String {
 }
 
 /// The running nodes.
-pub(super) struct Nodes(Vec<Node>);
+pub(super) struct Nodes {
+    all: Vec<Node>,
+    /// The node that was killed last.
+    victim: Option<usize>,
+}
 
 impl Nodes {
     /// Starts a process for each region, and waits until all answer.
@@ -73,36 +82,69 @@ impl Nodes {
                 return Err(format!("{} does not answer: {last}", node.region));
             }
         }
-        Ok(Self(nodes))
+        Ok(Self { all: nodes, victim: None })
     }
 
-    /// Creates a cluster of all nodes.
+    /// Creates a cluster of all nodes. The last one leads it, so that killing the leader spares the console of the first.
     pub(super) async fn found(&self) -> Result<(), String> {
-        try_found(&self.0.iter().collect::<Vec<_>>()).await
+        try_found(&self.all.iter().rev().collect::<Vec<_>>()).await
     }
 
     pub(super) fn count(&self) -> usize {
-        self.0.len()
+        self.all.len()
     }
 
     #[expect(clippy::indexing_slicing, reason = "n counts nodes, and there is at least one")]
     pub(super) fn node(&self, n: usize) -> &Node {
-        &self.0[n]
+        &self.all[n]
     }
 
     pub(super) fn region(&self, n: usize) -> &str {
         &self.node(n).region
     }
 
-    /// The URL of the first node's console, with the token.
-    pub(super) fn console(&self) -> String {
-        format!("http://{}/console/#token={TOKEN}", self.node(0).admin().0)
+    /// All nodes but the one that was killed last, which may be down or behind.
+    pub(super) fn survivors(&self) -> impl DoubleEndedIterator<Item = &Node> {
+        self.all
+            .iter()
+            .enumerate()
+            .filter(move |(n, _)| Some(*n) != self.victim)
+            .map(|(_, node)| node)
+    }
+
+    /// The node for the script's requests.
+    pub(super) fn steady(&self) -> &Node {
+        self.survivors().next_back().unwrap_or_else(|| self.node(0))
+    }
+
+    /// The region that was killed last.
+    pub(super) fn victim(&self) -> Option<&str> {
+        self.victim.map(|n| self.region(n))
+    }
+
+    /// Returns true if enough nodes run to commit a change.
+    pub(super) fn has_majority(&self) -> bool {
+        2 * self.all.iter().filter(|node| node.runs()).count() > self.count()
+    }
+
+    pub(super) async fn all_respond(&self) -> bool {
+        for node in &self.all {
+            if node.status().await.is_none() {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// The URL of a node's console, with the visitor's token.
+    pub(super) fn console(&self, n: usize) -> String {
+        format!("http://{}/console/#token={TOKEN}", self.node(n).admin().0)
     }
 
     /// Sends a file to an address below `/v1/imports/`.
     pub(super) async fn import(&self, address: &str, file: &'static str) -> Result<(), String> {
-        let (path, token) = (format!("/v1/imports/{address}"), format!("Bearer {TOKEN}"));
-        let response = self.node(0).api("POST", &path, &[("authorization", &token)], file).await?;
+        let (path, token) = (format!("/v1/imports/{address}"), format!("Bearer {SCRIPT_TOKEN}"));
+        let response = self.steady().api("POST", &path, &[("authorization", &token)], file).await?;
         if response.status == 200 { Ok(()) } else { Err(format!("{path}: {}", response.text())) }
     }
 
@@ -123,30 +165,31 @@ impl Nodes {
     /// The nodes' reason why a shop shows less of a SKU than it should.
     pub(super) async fn why_not_raised(&self, shop: &str, sku: &str) -> Option<String> {
         let path = format!("/v1/explain/{shop}/{sku}");
-        let explained = self.node(0).call("GET", &path, None).await.ok()?;
+        let explained = self.steady().call("GET", &path, None).await.ok()?;
         explained.get("not_raised")?.as_str().map(String::from)
     }
 
     /// The current leader.
     pub(super) async fn leader(&self) -> Option<usize> {
-        leader_of(&self.0).await
+        leader_of(&self.all).await
     }
 
     /// Sends SIGKILL, so that the node cannot flush or hand over.
     pub(super) fn kill(&mut self, n: usize) {
-        if let Some(node) = self.0.get_mut(n) {
+        if let Some(node) = self.all.get_mut(n) {
             node.kill();
+            self.victim = Some(n);
         }
     }
 
     pub(super) fn restart(&mut self, n: usize) -> Result<(), String> {
-        self.0.get_mut(n).map_or(Ok(()), Node::try_spawn).map_err(|error| cannot_start(&error))
+        self.all.get_mut(n).map_or(Ok(()), Node::try_spawn).map_err(|error| cannot_start(&error))
     }
 
     /// Sends SIGTERM to all nodes, and waits for their end. A node that does not end in time is killed.
     pub(super) async fn stop(mut self) {
-        self.0.retain(|node| node.signal(Signal::TERM).is_ok());
-        for node in &mut self.0 {
+        self.all.retain(|node| node.signal(Signal::TERM).is_ok());
+        for node in &mut self.all {
             node.wait_for_end().await;
         }
     }

@@ -1,22 +1,19 @@
 //! Checks the quantities that the demo's shops show. It uses only their own orders and the received stock.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use oracle::{
     Figures, Judge, JudgedItem, SellingChannel, SharingPolicy, StockEvent, WrongOffer, percent,
 };
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::shops::DemoShops;
 use super::{BUFFER, SKUS, sku};
 
 /// The ledger's only location.
-const LOCATION: &str = "main";
+pub(super) const LOCATION: &str = "main";
 /// A share is low if it is below this part of its target. This is the product's default.
 const LOW_SHARE_PPM: u64 = 250_000;
-/// How long shops may take to show their targets after the last event. Polls find lost webhooks.
-const REST: Duration = Duration::from_secs(60);
 /// Shares must be exact this long after a receipt.
 const LONG_AFTER_MS: u64 = 3_600_000;
 
@@ -137,30 +134,31 @@ impl Offers {
         }
     }
 
-    /// Records a receipt of every SKU. It lets shares reach their targets.
-    pub(super) fn receive(&mut self, units: i64) {
+    /// Records a receipt. It lets shares reach their targets.
+    pub(super) fn receive(&mut self, sku: &str, units: i64) {
+        self.record(sku, &StockEvent::Received { units });
+    }
+
+    /// Records a change of the stock on hand.
+    pub(super) fn adjust(&mut self, sku: &str, units: i64) {
+        self.record(sku, &StockEvent::Adjusted { units });
+    }
+
+    fn record(&mut self, sku: &str, event: &StockEvent) {
         let at = self.now();
-        for n in 0..SKUS {
-            for bench in [&mut self.shops, &mut self.shelves] {
-                bench.judge.take(at, &item(n), &StockEvent::Received { units });
-            }
+        for bench in [&mut self.shops, &mut self.shelves] {
+            bench.judge.take(at, &JudgedItem::new(sku, LOCATION), event);
         }
     }
 
-    /// Offers with a wrong quantity, after some time without events.
-    pub(super) async fn wrong_at_rest(&mut self, shops: &DemoShops) -> Vec<WrongOffer> {
-        let until = Instant::now() + REST;
+    /// Offers whose quantity is wrong, if nothing is on its way.
+    pub(super) fn wrong_at_rest(&mut self, shops: &DemoShops) -> Vec<WrongOffer> {
         self.begin();
-        loop {
-            self.look(shops);
-            let at = self.now() + LONG_AFTER_MS;
-            let mut wrong = self.shops.judge.wrong(at);
-            wrong.extend(self.shelves.judge.wrong(at));
-            if wrong.is_empty() || Instant::now() >= until {
-                return wrong;
-            }
-            sleep(Duration::from_millis(500)).await;
-        }
+        self.look(shops);
+        let at = self.now() + LONG_AFTER_MS;
+        let mut wrong = self.shops.judge.wrong(at);
+        wrong.extend(self.shelves.judge.wrong(at));
+        wrong
     }
 
     /// The figures of each kind of channel.

@@ -1,7 +1,7 @@
 //! Waits until every shop and every node has processed everything, and reports what it waits for.
 #![expect(clippy::indexing_slicing, reason = "JSON indexed by name is null where nothing is")]
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -13,31 +13,36 @@ use super::busy::LatenessMeter;
 use super::nodes::Nodes;
 use super::offers::Offers;
 use super::shops::DemoShops;
-use super::{SKUS, books, receive, sku};
+use super::visitor::Influence;
+use super::{books, supplier, verdict};
 use base::terminal::print_line;
-use testkit::Node;
 
 /// The longest wait, usually, and on a busy machine or with late webhooks.
-const MOST: Duration = Duration::from_secs(90);
+const MOST: Duration = Duration::from_secs(150);
 const MOST_BUSY: Duration = Duration::from_secs(360);
+/// The longest wait for results that the visitor's changes may have made impossible.
+const MOST_INFLUENCED: Duration = Duration::from_secs(12);
 /// Time between two reports.
 const SAY_EVERY: Duration = Duration::from_secs(15);
+/// Time between two checks.
+const LOOK: Duration = Duration::from_millis(300);
+/// Time between two requests to read wrong listings. A lost push can still arrive for this long.
+const READ_EVERY: Duration = Duration::from_millis(SETTING_KEEP_MS + SECOND_MS);
 
-/// A text about the current wait.
+/// The progress of the wait.
 #[derive(Default)]
-struct Awaited(RefCell<String>);
+struct Awaited {
+    text: RefCell<String>,
+    are_orders_counted: Cell<bool>,
+}
 
 impl Awaited {
     fn is(&self, what: impl Into<String>) {
-        self.0.replace(what.into());
+        self.text.replace(what.into());
     }
 }
 
-/// Waits until no work is left. If that takes too long, it returns the reason.
-///
-/// A channel that cannot compare may have got a quantity over a sale at the same moment, or may have put cancelled
-/// units back on sale. Only the next reading shows it. So at the end there is one more receipt, and then all listings
-/// are read again.
+/// Waits until no work is left and all quantities are right. If that takes too long, it returns the reason.
 pub(super) async fn settle(
     nodes: &Nodes,
     shops: &DemoShops,
@@ -48,18 +53,30 @@ pub(super) async fn settle(
     let awaited = Awaited::default();
     let rest = come_to_rest_for_good(nodes, shops, offers, &awaited);
     tokio::pin!(rest);
-    let began = Instant::now();
+    let (began, influence) = (Instant::now(), Influence::find(nodes));
+    let mut say_after = SAY_EVERY;
     loop {
         tokio::select! {
-            () = &mut rest => return None,
-            () = sleep(SAY_EVERY) => {}
+            outcome = &mut rest => return outcome.err(),
+            () = sleep(LOOK) => {}
         }
-        let what = awaited.0.borrow().clone();
+        let (what, elapsed) = (awaited.text.borrow().clone(), began.elapsed());
+        let excuse = if awaited.are_orders_counted.get() {
+            Influence::Quantities
+        } else {
+            Influence::Orders
+        };
+        if influence >= excuse && elapsed >= MOST_INFLUENCED {
+            return None;
+        }
         let most = if machine.is_busy() || has_late_webhooks { MOST_BUSY } else { MOST };
-        if began.elapsed() >= most {
+        if elapsed >= most {
             return Some(what);
         }
-        print_line(&format!("{:>5} s  still waiting: {what}", began.elapsed().as_secs()));
+        if elapsed >= say_after {
+            say_after += SAY_EVERY;
+            print_line(&format!("{:>5} s  still waiting: {what}", elapsed.as_secs()));
+        }
     }
 }
 
@@ -68,11 +85,11 @@ async fn come_to_rest_for_good(
     shops: &DemoShops,
     offers: &mut Offers,
     awaited: &Awaited,
-) {
+) -> Result<(), String> {
     awaited.is("shops have more to tell of their orders");
     shops.rest().await;
     // Polls find lost webhooks.
-    let node = nodes.node(0);
+    let node = nodes.steady();
     loop {
         match books::compare(node, shops).await {
             Ok(found) if found.are_none() => break,
@@ -81,36 +98,43 @@ async fn come_to_rest_for_good(
         }
         sleep(Duration::from_millis(500)).await;
     }
-    let each = i64::try_from(shops.count()).unwrap_or(0);
-    (0..SKUS).for_each(|n| shops.warehouse.receive(&sku(n), each));
-    offers.look(shops);
-    offers.receive(each);
-    while let Err(error) = receive(nodes, "closing", each).await {
-        awaited.is(format!("the last receipt is not booked: {error}"));
-        sleep(Duration::from_millis(500)).await;
+    awaited.are_orders_counted.set(true);
+    // After a receipt, every share must be exact.
+    awaited.is("the last receipt");
+    supplier::top_up(nodes, shops, offers, 0).await?;
+    let mut read_at = Instant::now() + Duration::from_secs(2);
+    loop {
+        sleep(LOOK).await;
+        come_to_rest(nodes, awaited).await;
+        let wrong = offers.wrong_at_rest(shops).into_iter().map(|offer| offer.item.sku);
+        let misbelieved = verdict::compare_beliefs(node, shops).await?.differences;
+        let skus: BTreeSet<String> =
+            wrong.chain(misbelieved.into_iter().map(|(sku, _)| sku)).collect();
+        if skus.is_empty() {
+            return Ok(());
+        }
+        awaited.is(format!("the quantities of {} products", skus.len()));
+        if Instant::now() >= read_at {
+            read_again(nodes, shops, &skus, awaited).await;
+            read_at = Instant::now() + READ_EVERY;
+        }
     }
-    come_to_rest(nodes, awaited).await;
-    // All orders are known. Units that are still missing were sold and cancelled before any node knew of the order.
-    awaited.is("orders that may come late");
-    sleep(Duration::from_millis(SETTING_KEEP_MS + SECOND_MS)).await;
+}
+
+/// Has the listings of these SKUs read and rebalanced. The next call repeats a failed request.
+///
+/// A channel that cannot compare may have got a quantity over a sale at the same moment, or may have put cancelled
+/// units back on sale. Only a reading shows it.
+async fn read_again(nodes: &Nodes, shops: &DemoShops, skus: &BTreeSet<String>, awaited: &Awaited) {
+    let node = nodes.steady();
     for (shop, _) in shops.shown() {
         let path = format!("/v1/channels/{shop}/push");
-        for n in 0..SKUS {
-            post(node, &path, Some(&json!({ "sku": sku(n) })), awaited).await;
+        for sku in skus {
+            let _ = node.call("POST", &path, Some(&json!({ "sku": sku }))).await;
         }
     }
     come_to_rest(nodes, awaited).await;
-    // There are no more orders, so every share can reach its target.
-    post(node, "/v1/allocations/rebalance", None, awaited).await;
-    come_to_rest(nodes, awaited).await;
-}
-
-/// Repeats a request until it succeeds.
-async fn post(node: &Node, path: &str, body: Option<&Value>, awaited: &Awaited) {
-    while let Err(error) = node.call("POST", path, body).await {
-        awaited.is(format!("{path}: {error}"));
-        sleep(Duration::from_millis(500)).await;
-    }
+    let _ = node.call("POST", "/v1/allocations/rebalance", None).await;
 }
 
 async fn come_to_rest(nodes: &Nodes, awaited: &Awaited) {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use marketplace::history::ExpectedByLine;
 use marketplace::{
-    ShopItem, ShopKind, ShopOptions, SimulatedShop, Warehouse, amazon, sqs, walmart,
+    ShopFaults, ShopItem, ShopKind, ShopOptions, SimulatedShop, Warehouse, amazon, sqs, walmart,
 };
 use serde_json::{Map, Value, json};
 
@@ -258,21 +258,23 @@ impl DemoShops {
         }
     }
 
-    /// Sets the orders a second in each shop.
-    pub(super) fn let_in(&self, each: f64) {
+    /// Starts the random faults, and the customers with this many orders a second in all shops together.
+    pub(super) fn let_in(&self, rate: f64) {
+        for shop in &self.shops {
+            shop.set_faults(shop.options().faults.clone());
+        }
+        let each = rate / f64::from(u32::try_from(self.count()).unwrap_or(1));
         self.sellers().for_each(|shop| shop.set_orders_per_second(each));
     }
 
-    /// Sells a unit in the first shop that offers one.
-    pub(super) fn sell_one(&self, sku: &str) -> Result<(), String> {
-        let offers = |shop: &&SimulatedShop| shop.shown().get(sku).is_some_and(|units| *units > 0);
-        let Some(seller) = self.sellers().find(offers) else { return Ok(()) };
-        seller.sell_one(sku, 1).map(|_| ()).map_err(|error| error.to_string())
+    /// Sells a unit in a shop. Returns false if it offers none.
+    pub(super) fn sell_one(&self, seller: &str, sku: &str) -> bool {
+        self.sellers().any(|shop| shop.options().name == seller && shop.sell_one(sku, 1).is_ok())
     }
 
     /// Sells a T-shirt in each shop, so that there are orders also without customers.
     pub(super) fn sell_first(&self) {
-        for (n, shop) in (1..SKUS).step_by(3).zip(self.sellers()) {
+        for (n, shop) in (0..SKUS).cycle().zip(self.sellers()) {
             // A shop refuses the sale only if customers have bought all units.
             let _ = shop.sell_one(&sku(n), 1);
         }
@@ -292,17 +294,13 @@ impl DemoShops {
             && self.shops.first().is_some_and(|first| name(first) == shop)
     }
 
-    /// The shop that sold units of a SKU.
-    pub(super) fn seller_of(&self, sku: &str) -> Option<String> {
-        let sold = |shop: &&SimulatedShop| {
-            shop.expected().get(sku).is_some_and(|totals| totals.taken() > 0)
-        };
-        self.sellers().find(sold).map(name)
-    }
-
-    /// Stops all customers, and waits until all webhooks are done.
+    /// Stops all customers and random faults, and waits until all webhooks are done.
     pub(super) async fn rest(&self) {
-        self.shops.iter().for_each(SimulatedShop::stop_selling);
+        for shop in &self.shops {
+            shop.stop_selling();
+            shop.drop_planned_changes();
+            shop.set_faults(ShopFaults::default());
+        }
         for shop in &self.shops {
             shop.drained().await;
         }
@@ -360,7 +358,13 @@ async fn start(mut options: ShopOptions, demo: &DemoOptions) -> Result<Simulated
         (faults.drop, faults.delay, faults.delay_max) = (0.1, 0.3, Duration::from_secs(20));
     }
     let name = options.name.clone();
-    SimulatedShop::start(options).await.map_err(|error| format!("a simulated {name}: {error}"))
+    options.random_items_max = usize::try_from(SKUS).unwrap_or(usize::MAX);
+    let shop = SimulatedShop::start(options)
+        .await
+        .map_err(|error| format!("a simulated {name}: {error}"))?;
+    // Faults begin with the customers, because retries would delay the opening stock.
+    shop.set_faults(ShopFaults::default());
+    Ok(shop)
 }
 
 fn sum(units: impl Iterator<Item = (String, i64)>) -> BTreeMap<String, i64> {

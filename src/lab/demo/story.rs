@@ -13,6 +13,8 @@ use base::terminal::print_line;
 
 /// Without a terminal: seconds between two reports.
 const PLAIN_EVERY_S: u64 = 10;
+/// The number of events that the page and the table show.
+const EVENTS_MAX: usize = 14;
 
 pub(super) struct Story {
     began: Instant,
@@ -40,13 +42,17 @@ impl Story {
         self.screen.is_some()
     }
 
-    /// Reports that the shops are open.
-    pub(super) fn open(&mut self, nodes: &Nodes, options: &DemoOptions) {
+    /// The latest events, oldest first.
+    pub(super) fn events(&self) -> &[String] {
+        &self.events
+    }
+
+    /// Prints the addresses for the visitor.
+    pub(super) fn open(&mut self, nodes: &Nodes, options: &DemoOptions, page: &str) {
         self.began = Instant::now();
-        print_line(&format!("Open the console, without a login:  {}\n", nodes.console()));
-        if options.rate > 0.0 {
-            self.tell(&format!("The shops are open. {} orders a second come in.", options.rate));
-        } else {
+        print_line(&format!("Buy, race and kill a region:        {page}"));
+        print_line(&format!("Open the console, without a login:  {}\n", nodes.console(0)));
+        if options.rate <= 0.0 {
             print_line(&format!(
                 "After a few first orders, nobody buys. Try it by hand there, or in another terminal:\n\n{}\n",
                 nodes.exports()
@@ -56,6 +62,9 @@ impl Story {
 
     /// Reports an event.
     pub(super) fn tell(&mut self, event: &str) {
+        if self.events.len() >= EVENTS_MAX {
+            self.events.remove(0);
+        }
         self.events.push(event.to_owned());
         if self.screen.is_none() || !self.is_terminal {
             self.end_line();
@@ -115,6 +124,6 @@ pub(super) fn begin(shops: usize, options: &DemoOptions) {
     print_line(&format!(
         "{shops} shops sell the same {SKUS} T-shirts from one shelf. The shops are simulated: their orders, signed \
          webhooks\nand APIs are like the real ones, and fail like them. A stockraft node in each region ({regions}) \
-         counts the stock\nand tells every shop what it may sell.\n"
+         counts the stock\nand tells every shop its share of it.\n"
     ));
 }

@@ -9,6 +9,7 @@ use super::books::{self, Differences};
 use super::nodes::Nodes;
 use super::offers::{KindOfOffers, Offers};
 use super::shops::DemoShops;
+use super::visitor::Influence;
 use base::terminal::print_line;
 use testkit::Node;
 
@@ -35,6 +36,8 @@ pub(super) struct Findings {
     misbelieved: Vec<String>,
     replicas_differ: Vec<String>,
     alarms: FalseAlarms,
+    failed_events: Vec<String>,
+    influence: Influence,
     oversold: u64,
     worst_ms: u64,
 }
@@ -50,9 +53,16 @@ pub(super) async fn find(
     shops: &DemoShops,
     offers: &mut Offers,
     mut alarms: FalseAlarms,
+    failed_events: Vec<String>,
+    influence: Influence,
 ) -> Result<Findings, String> {
-    let node = nodes.node(0);
-    let wrong = offers.wrong_at_rest(shops).await;
+    let node = nodes.steady();
+    let wrong = offers.wrong_at_rest(shops);
+    let beliefs = compare_beliefs(node, shops).await?;
+    // The movements of a SKU that the visitor renamed or deleted may be unreadable.
+    let books = books::compare(node, shops)
+        .await
+        .unwrap_or_else(|error| Differences { lost: vec![error], ..Differences::default() });
     alarms.look(nodes, shops).await?;
     let mut findings = Findings {
         alarms,
@@ -61,7 +71,11 @@ pub(super) async fn find(
         oversold: shops.warehouse.oversold_units(),
         fill: offers.fill(),
         kinds: offers.by_kind(&wrong),
-        books: books::compare(node, shops).await?,
+        books,
+        failed_events,
+        influence,
+        listings: beliefs.listings,
+        misbelieved: beliefs.differences.into_iter().map(|(_, text)| text).collect(),
         ..Findings::default()
     };
     for offer in &wrong {
@@ -79,7 +93,6 @@ pub(super) async fn find(
         findings.dropped += tally.dropped;
     }
     let shown = shops.shown();
-    check_beliefs(node, &shown, &mut findings).await?;
     check_replicas(nodes, &shown, &mut findings).await;
     Ok(findings)
 }
@@ -87,27 +100,32 @@ pub(super) async fn find(
 /// The quantities that each channel shows.
 type Shown = [(String, BTreeMap<String, i64>)];
 
+/// The comparison of the quantities in the API with those that the channels show.
+#[derive(Default)]
+pub(super) struct Beliefs {
+    listings: u64,
+    /// The SKU and the description of each difference.
+    pub(super) differences: Vec<(String, String)>,
+}
+
 /// Compares the quantities in the API with those that the channels show.
-async fn check_beliefs(
-    node: &Node,
-    channels: &Shown,
-    findings: &mut Findings,
-) -> Result<(), String> {
+pub(super) async fn compare_beliefs(node: &Node, shops: &DemoShops) -> Result<Beliefs, String> {
+    let (channels, mut beliefs) = (shops.shown(), Beliefs::default());
     let page = node.call("GET", "/v1/stock?limit=1000", None).await?;
     for stock in page["items"].as_array().into_iter().flatten() {
         let sku = stock["sku"].as_str().unwrap_or_default();
-        for (name, shown) in channels {
+        for (name, shown) in &channels {
             let listing = &stock["channels"][name.as_str()];
             let believed = listing["shown"].as_i64();
             let shown = shown.get(sku).copied();
-            findings.listings += u64::from(shown.is_some());
+            beliefs.listings += u64::from(shown.is_some());
             if shown != believed {
                 let finding = format!("{name} shows {shown:?} of {sku}, believed is {believed:?}");
-                findings.misbelieved.push(finding);
+                beliefs.differences.push((sku.to_owned(), finding));
             }
         }
     }
-    Ok(())
+    Ok(beliefs)
 }
 
 /// Checks that all replicas have the same digest at the same index. The worst window is that of any node.
@@ -151,11 +169,33 @@ impl Findings {
         if has_details {
             self.print_counts();
         }
-        if self.judge().is_ok() {
+        let (faults, excused) = self.faults();
+        if self.judge().is_ok() && excused.is_empty() {
             self.print_promises(killed);
+        } else if self.judge().is_ok() {
+            if self.books.are_none() {
+                print_line(&format!("  {} orders, each counted once", self.orders));
+            }
+            print_line("  every region holds the same stock, to the unit");
         }
-        for fault in self.faults().take(20) {
+        for fault in faults.iter().take(20) {
             print_line(&format!("  ! {fault}"));
+        }
+        if let Some(example) = excused.first() {
+            print_line(&format!(
+                "  differences that your changes can cause are not judged: {}, such as \"{example}\"",
+                excused.len()
+            ));
+        }
+    }
+
+    /// The last line of a verdict without a broken promise.
+    pub(super) fn conclusion(&self) -> &'static str {
+        let (_, excused) = self.faults();
+        if excused.is_empty() {
+            "  every promise was kept"
+        } else {
+            "  every other promise was kept"
         }
     }
 
@@ -217,25 +257,33 @@ impl Findings {
         }
     }
 
-    fn faults(&self) -> impl Iterator<Item = &String> {
-        let Differences { lost, doubled, .. } = &self.books;
-        let Self { replicas_differ, wrong, misbelieved, .. } = self;
-        [lost, doubled, replicas_differ, wrong, misbelieved]
-            .into_iter()
-            .flatten()
-            .chain(&self.alarms.0)
+    /// The differences that break a promise, and those that the visitor's changes can cause.
+    fn faults(&self) -> (Vec<String>, Vec<String>) {
+        let orders = [self.books.lost.as_slice(), self.books.doubled.as_slice()].concat();
+        let mut quantities = self.failed_events.clone();
+        // Customers buy only from shares, and the signed T-shirt's last unit is sold through checkouts.
+        if self.oversold > 0 {
+            quantities.push(format!("{} units were oversold", self.oversold));
+        }
+        quantities
+            .extend(self.wrong.iter().chain(&self.misbelieved).chain(&self.alarms.0).cloned());
+        let (mut faults, mut excused) = (self.replicas_differ.clone(), Vec::new());
+        for (differences, excuse) in
+            [(orders, Influence::Orders), (quantities, Influence::Quantities)]
+        {
+            let list = if self.influence >= excuse { &mut excused } else { &mut faults };
+            list.extend(differences);
+        }
+        (faults, excused)
     }
 
     /// Returns an error if a promise was broken.
     pub(super) fn judge(&self) -> Result<(), String> {
-        // No shop had a low stock, and the unit that all shops offered was sold while there were no other orders.
-        if self.oversold > 0 {
-            return Err(format!("{} units were oversold", self.oversold));
-        }
         if self.sent > 0 && self.acknowledged == 0 {
             return Err("no delivery was acknowledged, so nothing was shown".into());
         }
-        if self.faults().next().is_some() {
+        let (faults, _) = self.faults();
+        if !faults.is_empty() {
             return Err("a promise was broken".into());
         }
         Ok(())
