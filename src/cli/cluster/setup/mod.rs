@@ -204,7 +204,7 @@ pub(crate) async fn setup(
     let step = (!for_restore).then_some(FirstStart::Found);
     files::write(&node, &grant, files::config(&node, &grant), step)
         .map_err(CommandError::Operation)?;
-    start(node, &grant, if for_restore { Awaited::Nothing } else { Awaited::OwnerLink }).await
+    start(node, &grant, if for_restore { Awaited::Response } else { Awaited::OwnerLink }).await
 }
 
 pub(crate) async fn join(JoinArgs { token, node, ca }: JoinArgs) -> Result<(), CommandError> {
@@ -260,7 +260,7 @@ pub(crate) async fn join(JoinArgs { token, node, ca }: JoinArgs) -> Result<(), C
 /// The last step of a started service that the command waits for.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Awaited {
-    Nothing,
+    Response,
     Vote,
     OwnerLink,
 }
@@ -289,9 +289,7 @@ async fn start(node: NewNode, grant: &NodeGrant, awaited: Awaited) -> Result<(),
             "the config is written, but `systemctl enable --now stockraft` has failed".into(),
         ));
     }
-    if awaited != Awaited::Nothing
-        && let Some(client) = own_client(&node, grant)
-    {
+    if let Some(client) = own_client(&node, grant) {
         Box::pin(follow(&node, &client, awaited)).await?;
     }
     print_line("It runs.");
@@ -311,11 +309,13 @@ fn own_client(node: &NewNode, grant: &NodeGrant) -> Option<ApiClient> {
 
 /// Waits for the node's vote and for the certificate of its console, and prints the owner's link.
 async fn follow(node: &NewNode, client: &ApiClient, awaited: Awaited) -> Result<(), CommandError> {
-    if let Some(reason) = lasting_problem(client, missing_vote).await {
+    let is_empty = awaited == Awaited::Response;
+    let find: fn(&ClusterStatus) -> Option<String> = if is_empty { |_| None } else { missing_vote };
+    if let Some(reason) = lasting_problem(client, find).await {
         let fix = "It goes on trying: `journalctl -u stockraft` says what it waits for";
         return Err(CommandError::Operation(format!("{reason}. {fix}")));
     }
-    let problem = if node.has_public_console {
+    let problem = if node.has_public_console && !is_empty {
         print_line("Waiting for the certificate.");
         lasting_problem(client, missing_certificate).await
     } else {
