@@ -87,3 +87,15 @@ test("a switch shows and hides the pictures of HTTPS sites", async () => {
   }
   assert.deepEqual(page.faults, []);
 });
+
+test("an order names a SKU once, and a phone cuts off no column", async () => {
+  await node.api("PUT", "/v1/skus/SIM-001", { name: "SIM-001", low_at: 5000 });
+  shop.type("sell SIM-001 2");
+  await page.setViewportSize({ width: 390, height: 700 });
+  const overflowing = (boxes) => boxes.filter((box) => box.scrollWidth > box.clientWidth + 1).map((box) => box.innerText);
+  for (const [path, text] of [["orders", "2 × SIM-001 shopify"], ["reorder", /(?<!SIM-001 )SIM-001 (?!SIM-001)/], ["stock/sku?sku=SIM-001", "Available Incoming"]]) {
+    await page.goto(path);
+    await sees(page, text);
+    assert.deepEqual(await page.locator(".table, td:not(:has(.cell))").evaluateAll(overflowing), [], path);
+  }
+});
