@@ -39,7 +39,7 @@ pub(super) const ROUTES: &[Route] = routes![
 ];
 
 /// Items of each kind. With more, a page with all kinds would be too large.
-const ITEMS_MAX: usize = 10;
+pub(super) const ITEMS_MAX: usize = 10;
 /// Items on the page of one kind.
 const KIND_ITEMS_MAX: usize = 100;
 

@@ -2,7 +2,8 @@
 
 use super::gets_orders;
 use crate::filters::counted;
-use model::attention::{AttentionItem, AttentionKind, AttentionList};
+use crate::views::attention::ITEMS_MAX;
+use model::attention::{AttentionGroup, AttentionItem, AttentionKind, AttentionList};
 use model::channels::ChannelDetails;
 use model::conditions::folds::CALL_FAULTS;
 use model::conditions::{Code, Severity};
@@ -62,9 +63,15 @@ fn is_folded(item: &AttentionItem, list: &AttentionList) -> bool {
     let listed = list.groups.iter().flat_map(|group| &group.items);
     let mut same =
         listed.filter(|other| other.code == item.code && other.channel == item.channel).peekable();
+    // A full group with fewer alerts than items omits only conditions that need nobody.
+    let omits_it = |group: &AttentionGroup| {
+        group.items.len() >= ITEMS_MAX
+            && group.total < group.items.len()
+            && group.items.iter().any(|other| other.code == item.code)
+    };
     // Failed calls are folded into `shop_failing`, which a shop's page omits.
     CALL_FAULTS.iter().all(|code| item.code != *code)
-        && same.peek().is_some()
+        && (same.peek().is_some() || list.groups.iter().any(omits_it))
         && same.all(|other| other.severity == Severity::Info)
 }
 
@@ -109,5 +116,37 @@ fn working_status(shop: &ChannelDetails, alerts: usize) -> (&'static str, String
         ("warn", "closed".into())
     } else {
         ("good", "up to date".into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // A shop would count a problem that Needs attention does not show, because other shops fill the list.
+    #[test]
+    fn a_condition_stays_folded_beyond_the_end_of_the_list() {
+        let item = |channel: &str, severity: Severity| AttentionItem {
+            code: Code::ListingUntracked.into(),
+            channel: Some(channel.into()),
+            severity: severity.into(),
+            ..AttentionItem::default()
+        };
+        for (severity, listed, total, expected) in [
+            (Severity::Info, ITEMS_MAX, 0, true),
+            (Severity::Info, 1, 0, false),
+            (Severity::Warning, ITEMS_MAX, ITEMS_MAX + 1, false),
+        ] {
+            let group = AttentionGroup {
+                kind: AttentionKind::Uncontrolled.into(),
+                title: String::new(),
+                urgent: false,
+                command: String::new(),
+                total,
+                items: vec![item("outlet", severity); listed],
+            };
+            let list = AttentionList { groups: vec![group], ..AttentionList::default() };
+            assert_eq!(is_folded(&item("retail", Severity::Warning), &list), expected);
+        }
     }
 }
