@@ -117,7 +117,7 @@ test("a second warehouse of Odoo goes on sale", async () => {
   await page.goto("attention");
   await sees(page, "odoo no longer updates the stock at North hall, and shops still offer");
   const { checks } = await node.api("PUT", "/v1/channels/odoo/connection", { settings: { "odoo.locations.30": "North hall" } });
-  assert.equal(checks.at(-1).command, "stockraft channel resync odoo");
+  assert.equal(checks.find(({ what }) => what.startsWith("its warehouses change")).command, "stockraft channel resync odoo");
   assert.doesNotMatch(await attention(), /warehouse_unmapped/);
 
   await node.api("PUT", "/v1/channels/odoo/pushes", { pushes: true, overwrite: true });
