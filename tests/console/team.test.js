@@ -178,7 +178,7 @@ task("Ben", "send a transfer", async () => {
 task("Ben", "receive a part of the transfer", async () => {
   await follow("Purchasing");
   await follow("T-1");
-  await sees(page, /From main. 5 units on the way.*at outlet/);
+  await sees(page, /From main. 5 units on the way.*to outlet/);
   await inspect(page, "incoming");
   await fill({ List: "SIM-002 2" });
   await press("Show the differences");
