@@ -93,11 +93,12 @@ pub async fn set(
 /// Adapts a row to the quantity that its listing shows. Otherwise a SKU that sells every second could never be set.
 ///
 /// If the listing shows less than expected, units were sold that are not reported yet, and the new quantity is lowered by as
-/// many. If it shows more, the new quantity stays: it is never above the committed one.
+/// many. If it shows more, a relative row keeps the surplus, which may be an unreported edit. Any other quantity stays.
 #[must_use]
 pub fn followed(row: &QuantityRow, shown: i64) -> QuantityRow {
     let sold = row.from.saturating_sub(shown);
-    let quantity = if sold > 0 { row.quantity.saturating_sub(sold).max(0) } else { row.quantity };
+    let follows = sold > 0 || row.is_relative && row.quantity > 0;
+    let quantity = if follows { row.quantity.saturating_sub(sold).max(0) } else { row.quantity };
     // A reading of 0 may hide a debt, and a push of 0 must end all sales.
     let is_relative = row.is_relative && shown > 0 && quantity > 0;
     QuantityRow { quantity, from: shown, place: row.place.clone(), is_relative }

@@ -99,7 +99,8 @@ impl MemoryShop {
         if !self.accepts(sku, from) {
             return (revision, Settled::Observed(read));
         }
-        let difference = (quantity - (from - read).max(0)).max(0) - read;
+        let gone = if is_relative { from - read } else { (from - read).max(0) };
+        let difference = (quantity - gone).max(0) - read;
         let read = if is_relative { self.shows(sku) } else { read };
         let written = read + difference;
         self.set(sku, written);

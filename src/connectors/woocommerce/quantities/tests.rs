@@ -311,6 +311,26 @@ async fn the_plugin_gets_a_key_and_a_condition() {
     assert_ne!(first["stockraft_key"], second["stockraft_key"]);
 }
 
+/// A reverted increase is restored after its report. A number that was typed in between would then be raised too.
+#[tokio::test]
+async fn a_relative_row_keeps_an_increase_before_its_reading() {
+    let fake = Fake::start(|asked: FakeRequest| {
+        let product =
+            |units: i64| json!({ "id": 93, "manage_stock": true, "stock_quantity": units });
+        let body = if asked.method == "POST" {
+            json!({ "update": [product(29)] })
+        } else {
+            json!([product(30)])
+        };
+        std::future::ready(reply_with(200, body.to_string()))
+    })
+    .await;
+    let rows = [QuantityRow { is_relative: true, ..row("93", None, 5, 4) }];
+    let outcomes = client(&fake).set(&rows, "a").await.unwrap().value;
+    assert_eq!(fake.asked()[1].json()["update"][0]["inventory_delta"], -1);
+    assert_eq!(outcomes, [RowOutcome::Followed { read: 30, quantity: 29 }]);
+}
+
 /// PHP goes on after a gateway has given up. But a listing must not wait for a call that has ended, or was never sent.
 #[tokio::test]
 async fn a_difference_is_pending_after_a_gateway_error() {
