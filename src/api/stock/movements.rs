@@ -232,6 +232,7 @@ fn decode_rejection(reason: &str) -> (RejectionCode, Option<String>) {
         (ID_REUSED, Code::IdReused, Some("id")),
         ("there is no SKU", Code::UnknownSku, Some("sku")),
         ("there is no channel", Code::UnknownChannel, Some("channel")),
+        ("stale: it was counted later", Code::StaleCount, Some("occurred_at")),
         ("stale:", Code::StaleCount, Some("as_of")),
         ("a count is", Code::Invalid, Some("count")),
         (MovementRejection::Quantity.reason(), Code::Invalid, Some("quantity")),

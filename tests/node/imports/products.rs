@@ -131,6 +131,7 @@ async fn a_single_count_behind_a_newer_one_is_refused() {
     let count = json!({ "id": "late", "kind": "adjustment", "sku": "L", "count": 30, "as_of": stock["as_of"]["index"], "occurred_at": time });
     let response = node.post("/v1/movements", &json!({ "movements": [count] })).await.text();
     assert!(response.contains("past stock values omit"), "{response}");
+    assert!(response.contains(r#""field":"occurred_at""#), "{response}");
     assert_eq!(product(node, "L").await[2], 5);
     assert_eq!(node.get(&format!("/v1/report/value?day={}", &time[..10])).await["units"], 0);
 }
