@@ -9,7 +9,7 @@ use state::limits::LEVEL_MAX;
 use state::stock::Stock;
 
 use crate::common::commands::{self, Taste};
-use crate::common::fit::fit;
+use crate::common::fit::{fit, has_impossible_fact};
 use crate::common::{Node, cases};
 
 const KINDS: [MovementKind; 12] = [
@@ -124,7 +124,9 @@ proptest! {
             past.push((node.movements.len(), levels(&node)));
             node.now += pause;
             let command = fit(&node, command);
-            node.apply(command);
+            if !has_impossible_fact(&command) {
+                node.apply(command);
+            }
         }
         let mut stock: BTreeMap<String, Stock> =
             node.state.data().stock.iter().map(|(sku, stock)| (sku.to_string(), Stock::clone(stock))).collect();

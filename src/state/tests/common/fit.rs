@@ -139,6 +139,17 @@ fn fit_fact(node: &Node, channel: &str, fact: &mut Fact) {
 
 /// Returns true if the state must take a command on trust, and a random one breaks that trust. Such a command may break invariants.
 pub fn is_untrue(command: &Command) -> bool {
+    match command {
+        // A person claims that a movement has freed the order's units.
+        Command::Request { request: ApiRequest::CloseOrder(close), .. } => {
+            close.outcome == CloseAs::Booked
+        }
+        _ => has_impossible_fact(command),
+    }
+}
+
+/// Returns true if a command has a fact that no node produces.
+pub fn has_impossible_fact(command: &Command) -> bool {
     let is_impossible = |fact: &Fact| match fact {
         // No parser reports the movements of reservations and quotas.
         Fact::Moved(moved) => MovementKind::NAMES.iter().all(|(_, kind)| *kind != moved.kind),
@@ -148,16 +159,8 @@ pub fn is_untrue(command: &Command) -> bool {
         }
         _ => false,
     };
-    match command {
-        Command::Segment(segment) => {
-            segment.deliveries.iter().flat_map(|delivery| &delivery.facts).any(is_impossible)
-        }
-        // A person claims that a movement has freed the order's units.
-        Command::Request { request: ApiRequest::CloseOrder(close), .. } => {
-            close.outcome == CloseAs::Booked
-        }
-        _ => false,
-    }
+    let Command::Segment(segment) = command else { return false };
+    segment.deliveries.iter().flat_map(|delivery| &delivery.facts).any(is_impossible)
 }
 
 const fn fill(number: &mut u64, fitting: u64) {
