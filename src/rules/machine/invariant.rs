@@ -144,24 +144,30 @@ pub fn committed_is_orders(data: &Data) -> Result<(), String> {
     adds_up(data, "orders", lines, Level::exact_committed)
 }
 
+/// A change of a level's committed amount that no order made.
+#[derive(Clone, Debug)]
+pub struct DirectChange {
+    /// The log index of its command.
+    pub index: u64,
+    /// The SKU's name in that command.
+    pub sku: String,
+    /// The level's location.
+    pub location: String,
+    /// The sold amount, or the freed one below zero.
+    pub amount: Amount,
+}
+
 /// Every committed unit has an owner: an open order, or a sale without an order. A level has fewer units than its open orders
-/// only as far as movements without an order have freed some. `movements` must be all of them.
-pub fn committed_has_owners(state: &Engine, movements: &[Movement]) -> Result<(), String> {
+/// only as far as movements without an order have freed some. `changes` must be all of them.
+pub fn committed_has_owners(state: &Engine, changes: &[DirectChange]) -> Result<(), String> {
     let data = state.data();
-    let is_of_order = |movement: &Movement| {
-        movement.channel.is_some()
-            && movement.reference.as_ref().is_some_and(|line| line.contains('/'))
-    };
-    // The sold and the freed units of each level.
-    let mut direct: BTreeMap<(&str, &str), (i64, i64)> = BTreeMap::new();
-    for movement in movements.iter().filter(|movement| !is_of_order(movement)) {
-        let (sold, freed) =
-            direct.entry((data.current_sku(&movement.sku), &movement.location)).or_default();
-        match movement.kind {
-            MovementKind::Sale => *sold += movement.quantity,
-            MovementKind::Cancellation | MovementKind::Fulfilment => *freed += movement.quantity,
-            _ => {}
-        }
+    // The sold and the freed amounts of each level.
+    let mut direct: BTreeMap<(&str, &str), (Amount, Amount)> = BTreeMap::new();
+    for change in changes {
+        let sku = data.names.renames.since(&change.sku, change.index.saturating_sub(1));
+        let (sold, freed) = direct.entry((sku, change.location.as_str())).or_default();
+        *sold += change.amount.positive();
+        *freed += (-change.amount).positive();
     }
     let ordered =
         data.ordered_units(&state.order_index().ranks(OrderSet::Open, None).collect::<Vec<_>>());
@@ -170,8 +176,8 @@ pub fn committed_has_owners(state: &Engine, movements: &[Movement]) -> Result<()
             let (sold, freed) =
                 direct.get(&(sku.as_str(), location.as_str())).copied().unwrap_or_default();
             let ordered =
-                ordered.get(&(sku.clone(), location.clone())).map_or(0, |amount| amount.floor());
-            if !(ordered - freed..=ordered + sold).contains(&committed) {
+                ordered.get(&(sku.clone(), location.clone())).copied().unwrap_or_default();
+            if !((ordered - freed).floor()..=(ordered + sold).floor()).contains(&committed) {
                 return Err(alloc::format!(
                     "{sku} at {location}: {committed} committed and {ordered} ordered; {sold} were sold and {freed} freed without an order"
                 ));

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use state::command::Fact;
-use state::ledger::MovementKind;
 use state::machine::invariant::committed_has_owners;
 use state::order::{OrderSet, OrderTraits};
 
@@ -373,9 +372,14 @@ fn a_delivery_keeps_the_product_that_was_shipped() {
 // Every other test relies on this check.
 #[test]
 fn a_unit_without_an_owner_is_found() {
-    let mut node = story("sale A 1");
-    node.movements.retain(|movement| movement.kind != MovementKind::Sale);
-    assert!(committed_has_owners(&node.state, &node.movements).is_err());
+    for text in [
+        "sale A 1",
+        "kit K A*0.5; sale K 1; shop: order 1 v1s L=K*1",
+        "shop: order 1 v1s L=A*3; list A shop 7; shop: moved M1 fulfilment 7 2 v2s; rename A C; rename B A",
+    ] {
+        // The story itself passes the check with its direct changes.
+        assert!(committed_has_owners(&story(text).state, &[]).is_err(), "{text}");
+    }
 }
 
 // The count may or may not have had the parcel, so the return can leave the stock one unit off.

@@ -4,6 +4,7 @@
 pub mod catalogue;
 pub mod commands;
 pub mod derived;
+pub mod direct;
 pub mod erp;
 pub mod fit;
 pub mod live;
@@ -78,6 +79,7 @@ pub struct Node {
     pub index: u64,
     pub now: Millis,
     pub movements: Vec<state::ledger::Movement>,
+    pub direct: direct::DirectChanges,
     pub log: Vec<(Stamp, Command)>,
 }
 
@@ -98,13 +100,21 @@ impl Node {
         let (stamp, switch) = (Stamp { index: 0, now: 0 }, Command::UseVersion(version));
         let mut state = State::for_replay();
         state.apply(stamp, switch.clone());
-        Self { state, index: 0, now: 0, movements: Vec::new(), log: vec![(stamp, switch)] }
+        Self {
+            state,
+            index: 0,
+            now: 0,
+            movements: Vec::new(),
+            direct: direct::DirectChanges::default(),
+            log: vec![(stamp, switch)],
+        }
     }
 
     pub fn apply(&mut self, command: Command) -> (Reply, Effects) {
         self.index += 1;
         let stamp = Stamp { index: self.index, now: self.now };
         self.log.push((stamp, command.clone()));
+        let remainders = self.direct.before(self.state.data(), &command);
         let (reply, effects) = if matches!(command, Command::Segment(_)) {
             // A node reads segments in place.
             let standard = bincode::config::standard();
@@ -115,6 +125,7 @@ impl Node {
         } else {
             self.state.apply(stamp, command)
         };
+        self.direct.record(self.state.data(), self.index, &effects.movements, remainders);
         self.movements.extend(effects.movements.iter().cloned());
         (reply, effects)
     }
@@ -144,7 +155,7 @@ impl Node {
         let sums = self.movements.iter().collect();
         state::machine::invariant::levels_are_sums(self.state.data(), sums)?;
         state::machine::invariant::orders_are_settled(self.state.data())?;
-        state::machine::invariant::committed_has_owners(&self.state, &self.movements)?;
+        state::machine::invariant::committed_has_owners(&self.state, &self.direct.all)?;
         state::machine::invariant::reserved_is_held(self.state.data())?;
         state::machine::invariant::incoming_has_documents(self.state.data())?;
         state::machine::invariant::names_are_current(self.state.data())?;
