@@ -351,8 +351,18 @@ impl Engine {
         let ids: Vec<String> = spec.ids().map(ToString::to_string).collect();
         let channel = self.data.channels.get(key.channel());
         let keeps_missing = channel.is_some_and(|channel| self.keeps_missing(channel));
+        let keeps_unpaid = !self.before_0_5();
         let old = self
-            .change_listing(listing_id, |listing| listing.remap(spec, keeps_missing, work.stamp))
+            .change_listing(listing_id, |listing| {
+                let unpaid = listing.range.unpaid();
+                let old = listing.remap(spec, keeps_missing, work.stamp);
+                if keeps_unpaid {
+                    // The orders of the replaced offer can still be paid.
+                    let dropped = unpaid - listing.range.unpaid();
+                    listing.range.change_unpaid(dropped);
+                }
+                old
+            })
             .unwrap_or_default();
         if old != ListingSpec::default() {
             self.data.forget_drift(listing_id);

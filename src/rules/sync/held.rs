@@ -199,7 +199,7 @@ impl Engine {
         let hold = self.data.held_mut().remove(key)?;
         self.held_ends.remove(&(hold.until, key.clone()));
         for (id, units) in &hold.units {
-            // The listing may have been remapped since, and then holds fewer units.
+            // The listing may have been recreated since, and then holds fewer units.
             self.change_held(work, id, |listing| {
                 listing.range.change_unpaid(-units);
             });

@@ -97,3 +97,14 @@ fn lost_changed_and_ended_holds_are_found() {
         assert_eq!(audit(&node, &listed(START, 7)), None, "the list is out of date");
     }
 }
+
+// Other shops would sell the units while the customer pays.
+#[test]
+fn a_hold_outlasts_a_new_listing_id() {
+    let remapped =
+        "channel woo main; list A woo 7; woo: whole 1 v1 L1=A*0, unpaid 1 v1 L1=A*3; list A woo 8";
+    for (later, held) in [("", 3), ("wait 2h", 0)] {
+        let node = crate::shipments::story(&format!("{remapped}; {later}"));
+        assert_eq!(node.state.data().listing("woo", "A").unwrap().held(), held);
+    }
+}
