@@ -309,12 +309,6 @@ impl Raft {
         }
     }
 
-    /// The address on which the node listens for peers. It holds the chosen port if port 0 was configured.
-    #[must_use]
-    pub fn listening(&self) -> std::net::SocketAddr {
-        self.0.listening
-    }
-
     /// Adds a member without a vote. It then receives the log.
     pub async fn add_learner(&self, member: Member) -> Result<(), ChangeError> {
         self.change(MemberChange::AddLearner(member)).await

@@ -133,12 +133,6 @@ impl Described {
         })
     }
 
-    /// The header with the delivery's id, if there is one.
-    #[must_use]
-    pub const fn id_header(&self) -> Option<&HeaderName> {
-        self.id.as_ref()
-    }
-
     pub(super) fn verify(&self, request: &SignedRequest<'_>) -> Result<(), BadSignature> {
         let claim = claim::text(request.headers, &[self.header.as_str()])?;
         let codes = self.codes(claim)?;

@@ -91,8 +91,8 @@ pub fn serve(
     console: ConsolePages,
     stop: CancellationToken,
 ) -> BoxFuture<'static, ()> {
-    let missing_key = server.borrow().config.ingest.max_connections;
-    let connections_max = listen::room("webhooks", missing_key, 2);
+    let configured = server.borrow().config.ingest.max_connections;
+    let connections_max = listen::room("webhooks", configured, 2);
     let service = service_fn(move |request: Request<ClientBody>| {
         let server = Arc::clone(&server.borrow());
         let is_other =
