@@ -232,6 +232,9 @@ impl AdminApi {
 
     /// Proposes a change that has no result except success or rejection.
     async fn change(&self, command: &Command) -> Result<(), Problem> {
+        if let Some(committed) = self.change_in_action(command) {
+            return committed.await;
+        }
         let (index, reply) = self.propose(command).await?;
         match reply {
             Reply::Done => self.caught_up(index).await,

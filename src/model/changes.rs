@@ -377,7 +377,7 @@ pub struct ReceiptSummary {
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct ChangeDetails {
     pub id: u64,
-    /// `levels`, `movements`, `receipt`, `listings`, `policies`, `skus`, `kits` or `live`.
+    /// `levels`, `movements`, `receipt`, `listings`, `policies`, `skus`, `kits`, `live`, `settings` or `administration`.
     #[schema(value_type = String)]
     pub kind: OpenEnum<ChangeType>,
     pub name: String,
@@ -404,7 +404,19 @@ pub struct ChangeDetails {
     pub large: Option<String>,
     /// Until when it can be undone. Null if it cannot.
     pub undo_until: Option<String>,
+    /// The reason why it cannot be undone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub no_undo: Option<OpenEnum<NoUndo>>,
     pub undo: Option<UndoDetails>,
+}
+
+impl ChangeDetails {
+    /// The [advice](NoUndo::advice) for a change that cannot be undone.
+    #[must_use]
+    pub fn advice(&self) -> Option<&'static str> {
+        self.no_undo.as_ref()?.known().map(NoUndo::advice)
+    }
 }
 
 /// The undo of a change.
@@ -448,11 +460,46 @@ named_enum! {
     ChangeType {
         Levels = "levels", Movements = "movements", Receipt = "receipt", Listings = "listings",
         Policies = "policies", Skus = "skus", Kits = "kits", Live = "live",
+        Settings = "settings", Administration = "administration",
     }
 }
 named_enum! {
     ChangeStatus {
         Running = "running", Unfinished = "unfinished", Done = "done", Undoing = "undoing",
         Undone = "undone",
+    }
+}
+named_enum! {
+    NoUndo {
+        Credentials = "credentials", People = "people", Removed = "removed", Merged = "merged",
+        OrderClosed = "order_closed", Performed = "performed", Manual = "manual",
+        Displaced = "displaced",
+    }
+}
+
+impl NoUndo {
+    /// The reason in words, and the way to reverse the change.
+    #[must_use]
+    pub const fn advice(self) -> &'static str {
+        match self {
+            Self::Credentials => {
+                "It may involve secrets, which the history never keeps. Set or replace them again."
+            }
+            Self::People => {
+                "An undo never changes access. Edit the login, or invite the person again."
+            }
+            Self::Removed => "Removed data is not kept. Add it again.",
+            Self::Merged => {
+                "Merged stock and orders cannot be told apart. Add a product, link its listings, and count both."
+            }
+            Self::OrderClosed => {
+                "Only a report of its shop changes a closed order. Correct the order there, or count the stock."
+            }
+            Self::Performed => {
+                "It has already taken effect. If a quantity is wrong, count the stock."
+            }
+            Self::Manual => "Its opposite is a separate action. Reverse it where you made it.",
+            Self::Displaced => "Later changes needed the room. Enter the earlier values again.",
+        }
     }
 }

@@ -89,7 +89,7 @@ test("the buttons cure in place, and a covered oversell stays in sight", async (
   await page.getByRole("button", { name: "Close it for good" }).click();
   await page.getByRole("status").getByText("closed as shipped").waitFor();
   assert.equal(await section("Orders that stay open").count(), 0);
-  assert.match((await node.api("GET", "/v1/changes")).items[0].summary, /no undo, because only a report/);
+  assert.equal((await node.api("GET", "/v1/changes")).items[0].no_undo, "order_closed");
   assert.equal((await stock("POT")).on_hand, 3);
   await cure("Stock that no shop sells", "Keep this location", "one of your locations");
   await cure("Files that are held", "Apply the file", "is applied: 1 row");

@@ -366,8 +366,8 @@ pub(crate) static BUGS: &[Bug] = &[
     Bug {
         breaks: "an undo frees no units of an order",
         file: "src/rules/changes/undo.rs",
-        right: "ordered.get(location).copied().unwrap_or(0)",
-        wrong: "0",
+        right: "ordered.get(location).copied().unwrap_or_default()",
+        wrong: "Amount::ZERO",
         caught_by: state("counts::an_undo_leaves_the_units_of_orders_committed"),
     },
     Bug {

@@ -121,6 +121,10 @@ async fn revoke(
         let reason = "the config file has this token: remove it there, on each node";
         return Err(Problem::conflict("set_in_file", reason.into()));
     }
+    crate::changes::history::rename(
+        "Revoked access of",
+        entry.name.as_deref().unwrap_or("an invitee"),
+    );
     commit(&admin, Some(&asker.name), AccessRequest::Revoke(credential)).await?;
     Ok(view::DONE)
 }

@@ -53,6 +53,7 @@ pub(super) async fn hide(
         let reason = "the item has changed since you saw it, and was not hidden";
         return Err(Problem::conflict("item_changed", reason.into()));
     }
+    name_action(if for_ms.is_some() { "Snoozed" } else { "Dismissed" }, &item);
     let end = for_ms.map(|time| now_ms() + time);
     // Each listing has its own dismissal, so a new one is listed. Half of the table stays free for other items.
     let events = hidings(&item, &all, end, room);
@@ -93,6 +94,7 @@ pub(super) async fn unhide(
     let hidden = super::make(&admin, ITEMS_MAX, None).await?.hidden;
     let item = hidden.iter().find(|item| item.id == id).cloned();
     let item = item.ok_or_else(|| Problem::missing(format!("no item {id:?} is hidden")))?;
+    name_action("Restored", &item);
     let keys: Vec<_> = hidden
         .iter()
         .filter(|one| one.id == id || has_same_fix(one, &item))
@@ -100,6 +102,13 @@ pub(super) async fn unhide(
         .collect();
     commit(&admin, AttentionEvent::Unhide(keys)).await?;
     Ok(Json(AttentionItem { hidden: None, ..item }))
+}
+
+/// Names the request in the list of changes.
+fn name_action(verb: &str, item: &AttentionItem) {
+    let subject = item.sku.as_ref().or(item.channel.as_ref()).or(item.feed.as_ref());
+    let about = subject.map(|subject| format!(" about {subject}")).unwrap_or_default();
+    crate::changes::history::rename(verb, &format!("an alert{about}"));
 }
 
 async fn commit(admin: &AdminApi, event: AttentionEvent) -> Result<(), Problem> {

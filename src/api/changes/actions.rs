@@ -52,8 +52,16 @@ impl AdminApi {
         key: Key,
         request: ActionRequest,
     ) -> Result<(), Problem> {
-        let sender = Requester { idempotency: None, token: requester(headers, &[])?.token };
-        match self.submit_as(sender, ApiRequest::Action(key, request)).await?.1 {
+        let token = requester(headers, &[])?.token;
+        self.commit_action(token, ApiRequest::Action(key, request)).await
+    }
+
+    pub(super) async fn commit_action(
+        &self,
+        token: Option<&str>,
+        request: ApiRequest,
+    ) -> Result<(), Problem> {
+        match self.submit_as(Requester { idempotency: None, token }, request).await?.1 {
             RequestOutcome::Changed(Err(reason)) => Err(Problem::unprocessable("rejected", reason)),
             _ => Ok(()),
         }

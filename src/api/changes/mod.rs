@@ -1,14 +1,16 @@
 //! `/v1/changes`: the changes of the last 90 days, and their undo. `preview` says what one would do.
 
 mod actions;
+pub(super) mod history;
 pub(super) mod live;
+mod operations;
 pub(super) mod preview;
 
 use axum::Extension;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use futures::future::BoxFuture;
-use state::changes::{Change, ChangeKind, ChangeStep};
+use state::changes::{Change, ChangeKind, ChangeStep, Permanence};
 use state::limits::CHANGE_KEEP_MS;
 use state::{Command, Data, Reply};
 
@@ -18,8 +20,10 @@ use crate::http::propose::requester;
 use crate::http::route::{Route, routes};
 use crate::http::view;
 use base::clock::{now_ms, rfc3339};
-use model::access::TokenDetails;
-use model::changes::{ChangeDetails, ChangeStatus, ChangeType, DryRun, UndoDetails, Undone};
+use model::access::{TokenDetails, TokenScope};
+use model::changes::{
+    ChangeDetails, ChangeStatus, ChangeType, DryRun, NoUndo, UndoDetails, Undone,
+};
 use model::errors::decode_each;
 use model::page::{ListPage, Paging};
 
@@ -42,6 +46,22 @@ pub(super) const fn change_type(kind: ChangeKind) -> ChangeType {
         ChangeKind::Skus => ChangeType::Skus,
         ChangeKind::Kits => ChangeType::Kits,
         ChangeKind::Live => ChangeType::Live,
+        ChangeKind::Settings => ChangeType::Settings,
+        ChangeKind::Administration => ChangeType::Administration,
+    }
+}
+
+/// The reason why a final change cannot be undone.
+const fn no_undo(permanence: Option<Permanence>) -> NoUndo {
+    match permanence {
+        Some(Permanence::Credentials) => NoUndo::Credentials,
+        Some(Permanence::People) => NoUndo::People,
+        Some(Permanence::Removed) => NoUndo::Removed,
+        Some(Permanence::Merged) => NoUndo::Merged,
+        Some(Permanence::OrderClosed) => NoUndo::OrderClosed,
+        Some(Permanence::Performed) => NoUndo::Performed,
+        Some(Permanence::Manual) => NoUndo::Manual,
+        None => NoUndo::Displaced,
     }
 }
 
@@ -88,6 +108,7 @@ impl AdminApi {
         Box::pin(async move {
             let (index, reply) = self.propose(command).await?;
             self.caught_up(index).await?;
+            self.observe_change(index);
             rejection(reply)
         })
     }
@@ -124,6 +145,8 @@ pub(super) fn details(id: u64, change: &Change) -> ChangeDetails {
         new_skus: header.new_skus,
         large: header.large.clone(),
         undo_until: can_undo.then(|| rfc3339(change.at + CHANGE_KEEP_MS)),
+        no_undo: (change.undo.is_none() && change.is_final)
+            .then(|| no_undo(change.permanence).into()),
         undo: change.undo.as_ref().map(|undo| {
             let reasons = [&undo.stays.reasons[..], &undo.waits.reasons].concat();
             UndoDetails {
@@ -154,26 +177,40 @@ pub(crate) fn find(data: &Data, id: &str, token: Option<&str>) -> Result<ChangeD
     } else {
         by_number()
     };
-    found.map(|(id, change)| details(*id, change)).ok_or_else(|| {
-        Problem::missing(format!(
-            "there is no change {id:?} of the last 90 days: see the list of changes"
-        ))
-    })
+    found.map(|(id, change)| details(*id, change)).ok_or_else(|| no_change(id))
 }
 
-/// The changes of the last 90 days, newest first.
+fn no_change(id: &str) -> Problem {
+    Problem::missing(format!(
+        "there is no change {id:?} of the last 90 days: see the list of changes"
+    ))
+}
+
+/// Like [`find`], but only among the changes that the asker may see.
+fn find_for(admin: &AdminApi, id: &str, asker: &TokenDetails) -> Result<ChangeDetails, Problem> {
+    let change = find(admin.read().state().data(), id, Some(&asker.name))?;
+    let is_hidden = change.kind == ChangeType::Administration && !asker.allows(TokenScope::Admin);
+    if is_hidden { Err(no_change(id)) } else { Ok(change) }
+}
+
+/// The changes of the last 90 days, newest first. Those of the kind `administration` need the scope `admin`.
 #[utoipa::path(get, path = "/v1/changes", operation_id = "list_changes", tag = "changes", params(Paging),
     responses((status = 200, body = ListPage<ChangeDetails>),
         (status = 404, description = "A member may still run release 0.2", body = Problem)))]
 pub(super) async fn list(
     State(admin): State<AdminApi>,
+    Extension(asker): Extension<TokenDetails>,
     Query(paging): Query<Paging>,
 ) -> Result<Json<ListPage<ChangeDetails>>, Problem> {
     admin.check_has_changes()?;
     let before = paging.cursor.as_deref().map_or(Ok(u64::MAX), str::parse);
     let before = before.map_err(|_| view::no_cursor())?;
     let replica = admin.read();
-    let mut older = replica.state().data().changes.by_id().range(..before).rev().peekable();
+    let is_admin = asker.allows(TokenScope::Admin);
+    let all = replica.state().data().changes.by_id().range(..before).rev();
+    let mut older = all
+        .filter(|(_, change)| is_admin || change.header.kind != ChangeKind::Administration)
+        .peekable();
     let page = older.by_ref().take(paging.limit());
     let items: Vec<ChangeDetails> = page.map(|(id, change)| details(*id, change)).collect();
     let next = older.peek().and(items.last()).map(|last| last.id.to_string());
@@ -186,10 +223,10 @@ pub(super) async fn list(
     responses((status = 200, body = ChangeDetails), (status = 404, body = Problem)))]
 pub(super) async fn get(
     State(admin): State<AdminApi>,
+    Extension(asker): Extension<TokenDetails>,
     Path(id): Path<String>,
-    headers: HeaderMap,
 ) -> Result<Json<ChangeDetails>, Problem> {
-    find(admin.read().state().data(), &id, token(&headers)?.as_deref()).map(Json)
+    find_for(&admin, &id, &asker).map(Json)
 }
 
 /// Undoes a change: records its opposite. Sales, shipments and receipts since then stay.
@@ -209,9 +246,15 @@ pub(super) async fn undo(
 ) -> Result<Json<Undone>, Problem> {
     admin.barrier().await?;
     let token = token(&headers)?;
-    let change = find(admin.read().state().data(), &id, token.as_deref())?;
+    let change = find_for(&admin, &id, &asker)?;
     if !asker.may_undo(&change) {
         return Err(Problem::forbidden("this needs the scope write".into()));
+    }
+    if let Some(reason) = change.no_undo.as_ref().and_then(model::OpenEnum::known)
+        && reason != NoUndo::Displaced
+    {
+        let text = format!("change {} cannot be undone. {}", change.id, reason.advice());
+        return Err(Problem::unprocessable("rejected", text));
     }
     let (id, repeated) = (change.id, change.undo.is_some());
     let mut undone = Undone { change, dry_run, repeated, preview: None, warning: None };
@@ -234,4 +277,16 @@ pub(super) async fn undo(
         undone.change = find(admin.read().state().data(), &id.to_string(), None)?;
     }
     Ok(Json(undone))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // The button would disappear without a word once the undo data is full.
+    #[test]
+    fn a_change_that_lost_its_undo_has_a_reason() {
+        let advice = |is_final| details(1, &Change { is_final, ..Change::default() }).advice();
+        assert_eq!([advice(false), advice(true)], [None, Some(NoUndo::Displaced.advice())]);
+    }
 }

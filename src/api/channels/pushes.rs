@@ -163,6 +163,9 @@ pub(crate) async fn push(
             return Err(Problem::missing(format!("{sku:?} has no listing on {name:?}")));
         }
     }
+    if let (Some(sku), Some(_)) = (&sku, release_through) {
+        crate::changes::history::rename("Released missing units of", &format!("{sku} in {name}"));
+    }
     let change = RequestedChange::Push { channel: name.clone(), sku, release_through };
     admin.change_once(&headers, &[b"push", name.as_bytes(), &body.0], change).await?;
     shown(&admin, &name)

@@ -9,6 +9,7 @@ use state::queue::request::QueueResponse;
 use state::{Command, Key, Reply};
 
 use super::access;
+use crate::changes::history;
 use crate::{AdminApi, Problem};
 use connectors::key;
 use node::escrow::Requester;
@@ -42,7 +43,10 @@ impl AdminApi {
         self.caught_up(here).await?;
         match reply {
             Reply::Answered { answer: RequestOutcome::Refused(refused), .. } => Err(refused.into()),
-            Reply::Answered { index, answer } => Ok(((here, index), answer)),
+            Reply::Answered { index, answer } => {
+                self.observe_change(index);
+                Ok(((here, index), answer))
+            }
             Reply::KeyReused => Err(Problem::key_reused()),
             other => Err(Problem::internal(format!("unexpected reply {other:?}"))),
         }
@@ -58,7 +62,9 @@ impl AdminApi {
         content: &[&[u8]],
         change: RequestedChange,
     ) -> Result<(), Problem> {
-        match self.submit(headers, &content.join(&0), ApiRequest::Change(change)).await?.1 {
+        let in_action = history::setting_request(|| change.clone().into());
+        let request = in_action.unwrap_or(ApiRequest::Change(change));
+        match self.submit(headers, &content.join(&0), request).await?.1 {
             RequestOutcome::Changed(Ok(())) => Ok(()),
             RequestOutcome::Changed(Err(reason)) => Err(Problem::unprocessable("rejected", reason)),
             other => Err(Problem::internal(format!("unexpected answer {other:?}"))),

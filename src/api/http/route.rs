@@ -13,7 +13,9 @@ use utoipa_axum::PathItemExt;
 use utoipa_axum::router::UtoipaMethodRouter;
 
 use crate::AdminApi;
+use crate::changes::history;
 use config::Scope;
+use model::changes::CHANGE_KEY;
 
 type NamedSchemas = Vec<(String, RefOr<Schema>)>;
 
@@ -33,6 +35,9 @@ impl Handler<(), AdminApi> for &'static Route {
     type Future = BoxFuture<'static, Response>;
 
     fn call(self, request: Request, admin: AdminApi) -> Self::Future {
+        if !request.method().is_safe() && request.headers().contains_key(CHANGE_KEY) {
+            return Box::pin(history::handle(self, request, admin));
+        }
         (self.handler)(request, admin)
     }
 }

@@ -20,6 +20,7 @@ const CHOICES: &[(&str, &[&str])] = &[
     ("CatalogueListing.status", model::catalogue::LinkStatus::NAMES),
     ("CatalogueDetails.linking CatalogueSettings.linking ConnectRequest.linking", model::catalogue::Linking::NAMES),
     ("CatalogueListing.tracking", model::catalogue::StockTracking::NAMES),
+    ("ChangeDetails.no_undo", model::changes::NoUndo::NAMES),
     ("ChangeDetails.status", model::changes::ChangeStatus::NAMES),
     ("Imported.kind ChangeDetails.kind", model::changes::ChangeType::NAMES),
     ("read_layout.kind", model::changes::LayoutKind::NAMES),

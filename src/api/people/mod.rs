@@ -171,6 +171,7 @@ async fn invite(
     Json(NewUser { name, role }): Json<NewUser>,
 ) -> Result<Json<UserInvitation>, Problem> {
     check_name(&admin, &name)?;
+    crate::changes::history::rename("Invited", &format!("{name} as {role}"));
     let (invitation, hash) = invitation(&admin, Some(&name))?;
     commit(&admin, Some(&asker), PeopleRequest::Invite(name, stored_role(&role)?, hash)).await?;
     invitations::bind(&admin, &asker.name, CredentialId::Invitation(hash)).await?;
@@ -203,6 +204,7 @@ async fn put(
     Path(name): Path<String>,
     Json(UserEdit { role }): Json<UserEdit>,
 ) -> Result<Json<Confirmation>, Problem> {
+    crate::changes::history::rename("Changed the role of", &format!("{name} to {role}"));
     commit(&admin, Some(&asker), PeopleRequest::SetRole(name, stored_role(&role)?)).await?;
     Ok(view::DONE)
 }

@@ -103,6 +103,9 @@ pub(super) async fn begin(
         code,
     };
     commit(&admin, None, PeopleRequest::SignIn(sign_in)).await?;
+    if requested.new_password.is_some() {
+        crate::changes::history::note_password(&admin, &requested.name).await;
+    }
     let by_recovery_code = matches!(code, Some(OneTimeCode::Recovery(_)));
     tracing::info!(person = requested.name, %from, by_recovery_code, "a person signed in");
     Ok(Json(NewSession { token, expires_at: rfc3339(now_ms() + PERSON_SESSION_MS) }))

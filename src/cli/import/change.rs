@@ -184,9 +184,10 @@ fn described(change: &ChangeDetails) -> Rows {
         ("made", Some(format!("{time} by {}", cell(&by.as_ref().or(feed.as_ref()))))),
         ("status", Some(format!("{status}{fix}"))),
         ("rows", Some(format!("{rows_done} of {rows}, {refused} refused"))),
-        ("effect", Some(summary.clone())),
+        ("effect", (!summary.is_empty()).then(|| summary.clone())),
         ("large", change.large.clone()),
         ("undo until", change.undo_until.clone()),
+        ("no undo", change.advice().map(String::from)),
         ("undone", undone),
     ];
     facts.into_iter().filter_map(|(name, fact)| Some(vec![name.into(), line(&fact?)])).collect()

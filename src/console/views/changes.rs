@@ -105,6 +105,7 @@ fn kind(change: &ChangeDetails) -> &str {
         Some(ChangeType::Skus) => "Products",
         Some(ChangeType::Kits) => "Bundles",
         Some(ChangeType::Live) => "Going live",
+        Some(ChangeType::Settings | ChangeType::Administration) => "Settings",
         None => change.kind.name(),
     }
 }
@@ -166,7 +167,7 @@ async fn undo(visit: &Visit) -> Outcome {
     let Undone { change, .. } = undone;
     let name = match change.kind.known() {
         Some(ChangeType::Policies) => "the change of the rules".into(),
-        Some(ChangeType::Listings) => format!(
+        Some(ChangeType::Listings) if !change.is_action => format!(
             "{}. Listings that it had linked go to 0, and are ignored until you link them",
             isolated(&change.name)
         ),

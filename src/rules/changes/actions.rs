@@ -8,30 +8,35 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use stored::changes::actions::{ActionName, ActionRequest, TakenReturn};
+use stored::changes::actions::{ActionName, ActionRequest, Permanence, TakenReturn};
+use stored::changes::settings::{ChangedSetting, Setting};
 
-use super::undo::UndoRow;
-use super::{Change, ChangeHeader, ChangeKind, SkuRow, later_than};
+use super::undo::{Moved, UndoRow};
+use super::{Change, ChangeHeader, ChangeKind, later_than};
 use crate::command::reply::RequestOutcome;
 use crate::command::{CloseOrder, MovementRequest, SkuSettings};
-use crate::ledger::MovementKind;
+use crate::ledger::{MovementKind, Occurrence};
 use crate::limits::ACTIONS_PER_TOKEN_MAX;
 use crate::machine::{Engine, Work};
 use crate::order::OrderId;
 use crate::skus::{SkuEdit, SkuMerge};
+use crate::stock::escrow::Size;
 use crate::stock::returns::ReturnedGoods;
-use crate::{Key, MovementOutcome, Reply};
+use crate::{Amount, Key, Millis, MovementOutcome};
 
 /// The most effects that the summary of an action names.
 const NAMED_EFFECTS_MAX: u64 = 5;
+
+/// The time within which a note with the same key is a repetition.
+const NOTE_REPEAT_MS: Millis = 60_000;
 
 /// The verb of an action that creates a SKU.
 const ADDED: &str = "Added";
 
 /// The rows that undo an effect, or the reason why it is permanent.
-type UndoRows = Result<Vec<UndoRow>, &'static str>;
+type UndoRows = Result<Vec<UndoRow>, Permanence>;
 
-/// The effect of a request on one SKU or order.
+/// The effect of a request on one SKU, order or setting.
 struct Effect {
     kind: ChangeKind,
     name: ActionName,
@@ -47,6 +52,21 @@ impl Effect {
         Self { kind: ChangeKind::Movements, name, plural: "several products", summary, undo }
     }
 
+    fn permanent(kind: ChangeKind, name: ActionName, reason: Permanence) -> Self {
+        Self { kind, name, plural: "several shops", summary: String::new(), undo: Err(reason) }
+    }
+
+    fn of_setting(name: ActionName, setting: ChangedSetting) -> Self {
+        let is_of_shop = matches!(setting.after, Setting::Channel(..));
+        Self {
+            kind: ChangeKind::Settings,
+            name,
+            plural: if is_of_shop { "several shops" } else { "locations" },
+            summary: super::settings::summary(&setting),
+            undo: Ok(alloc::vec![UndoRow::Setting(Box::new(setting))]),
+        }
+    }
+
     /// Adds the effect to the description of its change.
     fn describe(&self, change: &mut Change) {
         let header = &mut change.header;
@@ -57,20 +77,16 @@ impl Effect {
         if name.object != self.name.object {
             name.object = self.plural.into();
         }
-        header.name = format!("{} {}", name.verb, name.object);
+        header.name = name.text();
         match header.rows {
+            _ if self.summary.is_empty() => {}
             0 => header.summary.clone_from(&self.summary),
             1..NAMED_EFFECTS_MAX => header.summary.extend(["; ", self.summary.as_str()]),
             NAMED_EFFECTS_MAX => header.summary.push_str("; and more"),
             _ => {}
         }
-        if let Err(reason) = self.undo
-            && !header.summary.contains(reason)
-        {
-            header.summary.extend([" (no undo, because ", reason, ")"]);
-        }
-        // The kind decides who may undo the change, and edits of SKUs and links need the wider scope.
-        if !matches!(header.kind, ChangeKind::Skus | ChangeKind::Listings) {
+        // The kind decides who may undo the change, and all but movements need the wider scope.
+        if !matches!(header.kind, ChangeKind::Skus | ChangeKind::Listings | ChangeKind::Settings) {
             header.kind = self.kind;
         }
         header.rows += 1;
@@ -79,7 +95,7 @@ impl Effect {
 }
 
 /// The effect of a movement that is no count.
-fn movement_effect(request: &MovementRequest, undo: UndoRows) -> Effect {
+fn movement_effect(request: &MovementRequest, undo: Vec<UndoRow>) -> Effect {
     let MovementRequest { kind, sku, quantity, location, to_location, .. } = request;
     let verb = match kind {
         MovementKind::Receipt => "Received",
@@ -96,7 +112,26 @@ fn movement_effect(request: &MovementRequest, undo: UndoRows) -> Effect {
         (MovementKind::Adjustment, _) => format!("{sku}: {quantity:+} at {location}"),
         _ => format!("{sku}: {quantity} at {location}"),
     };
-    Effect::new(verb, sku, summary, undo)
+    Effect::new(verb, sku, summary, Ok(undo))
+}
+
+/// The undo row for the exact amount of a kit's component. The ledger's lines are rounded to whole units.
+fn component_row(work: &Work, request: &MovementRequest, part: String, each: Amount) -> UndoRow {
+    let included_from = later_than(request.occurred_ms, work.stamp.now);
+    let occurrence = Occurrence::new(&part, work.stamp.index, included_from);
+    UndoRow::Moved(Moved {
+        kind: request.kind,
+        sku: part,
+        quantity: each * request.quantity,
+        location: request.location.clone(),
+        to_location: None,
+        reference: request.reference.clone(),
+        arrived: 0,
+        at: request.occurred_ms.unwrap_or(work.stamp.now),
+        key: Some(request.key),
+        added: 0,
+        occurrence: request.kind.changes_on_hand().then_some(occurrence),
+    })
 }
 
 /// The effect of an edit of a SKU, without its undo rows.
@@ -141,28 +176,36 @@ impl Engine {
                 return outcomes.map_or_else(RequestOutcome::Refused, RequestOutcome::Movements);
             }
             ActionRequest::Unlink { channel, ids, abandon } => {
-                let effect = |(sku, row): (String, UndoRow)| {
-                    let summary = format!("{sku}: unlinked in {channel}");
-                    Effect {
-                        kind: ChangeKind::Listings,
-                        ..Effect::new("Unlinked", &sku, summary, Ok(alloc::vec![row]))
-                    }
-                };
-                let ended = self.unlink_for_change(work, &channel, ids, abandon);
-                return RequestOutcome::Changed(ended.map(|rows| {
-                    self.keep_effects(work, key, rows.into_iter().map(effect).collect());
-                }));
+                self.unlink_in_action(work, &channel, ids, abandon)
             }
-            ActionRequest::EditSku(sku, settings) => self.edit_in_action(work, &sku, *settings),
-            ActionRequest::MergeSku(request) => self.merge_in_action(work, &request),
+            ActionRequest::EditSku(sku, settings) => {
+                self.edit_in_action(work, &sku, *settings).map(Vec::from_iter)
+            }
+            ActionRequest::MergeSku(request) => {
+                self.merge_in_action(work, &request).map(Vec::from_iter)
+            }
             ActionRequest::Return(order, goods) => {
-                self.return_in_action(work, order, goods).map(Some)
+                self.return_in_action(work, order, goods).map(|effect| alloc::vec![effect])
             }
-            ActionRequest::CloseOrder(request) => self.close_in_action(work, &request).map(Some),
+            ActionRequest::CloseOrder(request) => {
+                self.close_in_action(work, &request).map(|effect| alloc::vec![effect])
+            }
+            ActionRequest::Set(name, setting) => self.set_in_action(work, name, &setting),
+            ActionRequest::Note(kind, name, reason) => {
+                self.keep_note(work, key, Effect::permanent(kind, name, reason));
+                Ok(Vec::new())
+            }
         };
-        RequestOutcome::Changed(
-            result.map(|effect| self.keep_effects(work, key, effect.into_iter().collect())),
-        )
+        RequestOutcome::Changed(result.map(|effects| self.keep_effects(work, key, effects)))
+    }
+
+    /// Keeps a note as a change of its own, unless it is a repetition.
+    fn keep_note(&mut self, work: &mut Work, key: Key, note: Effect) {
+        let last = self.data.changes.of_action(&key).map(|(_, change)| change.at);
+        if last.is_none_or(|at| at + NOTE_REPEAT_MS <= work.stamp.now) {
+            let id = self.begin_action(work, key);
+            self.add_effects(work, id, alloc::vec![note]);
+        }
     }
 
     /// Adds the effects of one request to the change of its action.
@@ -170,7 +213,7 @@ impl Engine {
         if effects.is_empty() {
             return;
         }
-        let is_final = effects.iter().any(|effect| effect.undo.is_err());
+        let permanence = effects.iter().find_map(|effect| effect.undo.as_ref().err().copied());
         let mut rows = effects.iter().flat_map(|effect| effect.undo.iter().flatten());
         let has_count = rows.any(|row| matches!(row, UndoRow::Count { .. }));
         if has_count && let [count] = effects.as_mut_slice() {
@@ -179,19 +222,27 @@ impl Engine {
         // A count names its change by the log index, and undo rows have the SKU names of that index.
         let open = self.data.changes.of_action(&key).filter(|(id, change)| {
             change.undo.is_none()
-                && change.is_final == is_final
+                && change.is_final == permanence.is_some()
+                && change.permanence == permanence
                 && !has_count
                 && self.data.names.renames.last() < **id
         });
         let open = open.map(|(id, _)| *id);
         let id = open.unwrap_or_else(|| self.begin_action(work, key));
+        self.add_effects(work, id, effects);
+    }
+
+    fn add_effects(&mut self, work: &Work, id: u64, effects: Vec<Effect>) {
         let changes = self.data.changes_mut();
         let Some(change) = changes.get_mut(id) else { return };
-        (change.is_final, change.touched) = (is_final, work.stamp.now);
+        change.touched = work.stamp.now;
         let mut undo = Vec::new();
         for effect in effects {
             effect.describe(change);
-            undo.extend(effect.undo.unwrap_or_default());
+            match effect.undo {
+                Ok(rows) => undo.extend(rows),
+                Err(reason) => (change.is_final, change.permanence) = (true, Some(reason)),
+            }
         }
         changes.keep(id, &undo);
     }
@@ -233,6 +284,7 @@ impl Engine {
         let MovementRequest { sku, location, .. } = request;
         let before = self.data.level(sku, location).unwrap_or_default();
         let first = work.effects.movements.len();
+        let parts = self.requested_parts(request, &[]).unwrap_or_default();
         let outcome = self.movement(work, request);
         if !matches!(outcome, MovementOutcome::Applied) {
             return outcome;
@@ -248,13 +300,68 @@ impl Engine {
             };
             let summary = format!("{sku}: {} → {} at {location}", before.on_hand, after.on_hand);
             Effect::new("Counted", sku, summary, Ok(alloc::vec![row]))
+        } else if parts.iter().all(|(_, each)| each.is_whole()) {
+            movement_effect(request, self.rows_of_movements(work, first, Some(request.key)))
         } else {
-            // An undo follows the movements, which have whole units.
-            let is_whole = self.data.kits.recipe(sku).iter().all(|(_, each)| each.is_whole());
-            let undo = is_whole.then(|| self.rows_of_movements(work, first, Some(request.key)));
-            movement_effect(request, undo.ok_or("the bundle takes fractions of its parts"))
+            let stocked = parts.into_iter().filter(|(part, _)| !self.data.is_stockless(part));
+            let rows = stocked.map(|(part, each)| component_row(work, request, part, each));
+            movement_effect(request, rows.collect())
         });
         outcome
+    }
+
+    fn set_in_action(
+        &mut self,
+        work: &mut Work,
+        name: ActionName,
+        setting: &Setting,
+    ) -> Result<Vec<Effect>, String> {
+        let record = |engine: &Self| match setting {
+            Setting::Channel(channel, _) => engine.data.channels.get(channel).map(|shop| {
+                (shop.leaving.is_some(), shop.paused.is_some(), shop.places.locations.len())
+            }),
+            _ => None,
+        };
+        let (before, mirrors) = (record(self), self.data.location_kinds.mirrors.len());
+        let values = setting.parts().iter().filter_map(|part| self.current_setting(part)).collect();
+        self.write_setting(work, setting.clone())?;
+        let changed = self.changed_settings(values);
+        // A new channel or place, or the end of a node's pause, has no earlier value to restore.
+        // Only its channel can make a location read-only again.
+        if (changed.is_empty() && before != record(self))
+            || mirrors != self.data.location_kinds.mirrors.len()
+        {
+            return Ok(alloc::vec![Effect::permanent(
+                ChangeKind::Settings,
+                name,
+                Permanence::Manual
+            )]);
+        }
+        Ok(changed.into_iter().map(|part| Effect::of_setting(name.clone(), part)).collect())
+    }
+
+    /// Unlinks listings, and ignores those that have no SKU.
+    fn unlink_in_action(
+        &mut self,
+        work: &mut Work,
+        channel: &str,
+        ids: Vec<String>,
+        abandon: bool,
+    ) -> Result<Vec<Effect>, String> {
+        let unlinked = ids.iter().filter_map(|id| self.unlinked_setting(channel, id));
+        let values = unlinked.map(|value| Setting::Channel(channel.into(), value)).collect();
+        let mut effects = Vec::new();
+        for (sku, row) in self.unlink_for_change(work, channel, ids, abandon)? {
+            let summary = format!("{sku}: unlinked in {channel}");
+            let effect = Effect::new("Unlinked", &sku, summary, Ok(alloc::vec![row]));
+            effects.push(Effect { kind: ChangeKind::Listings, ..effect });
+        }
+        for setting in self.changed_settings(values) {
+            let name = ActionName { verb: "Ignored listings in".into(), object: channel.into() };
+            effects
+                .push(Effect { plural: "several listings", ..Effect::of_setting(name, setting) });
+        }
+        Ok(effects)
     }
 
     fn edit_in_action(
@@ -266,24 +373,21 @@ impl Engine {
         let status = |engine: &Self| engine.data.stock.get(sku).map(|stock| stock.status);
         let before = status(self);
         let mut effect = edit_effect(sku, &settings, before.is_none());
-        let SkuSettings { listings, more, escrow, backorder, .. } = &settings;
-        if listings.is_some() || more.is_some() || escrow.is_some() || backorder.is_some() {
-            effect.undo = Err("earlier listings, backorder limits and quotas are not kept");
-            return match self.map(work, sku, settings) {
-                Reply::Rejected(reason) => Err(reason),
-                _ => Ok(Some(effect)),
-            };
-        }
-        let SkuSettings { components, low_at, edit, .. } = settings;
-        self.check_edit(sku, &edit)?;
-        let SkuEdit { description, is_stockless, is_archived, is_discontinued, cost } = edit;
-        let row =
-            SkuRow { sku: sku.into(), description, components, low_at, cost, is_discontinued };
+        let skus = self.data.relisted_skus(sku, &settings);
+        let old_listings = self.data.listings_everywhere(&skus);
+        let limits =
+            [Setting::BackorderLimit(sku.into(), 0), Setting::Quota(sku.into(), Size::default())];
+        let values = limits.iter().filter_map(|limit| self.current_setting(limit)).collect();
         let mut undo = Vec::new();
-        if let MovementOutcome::Rejected(reason) = self.edit_for_change(work, row, &mut undo) {
+        let outcome = self.map_for_change(work, sku.into(), settings, &mut undo);
+        if let MovementOutcome::Rejected(reason) = outcome {
             return Err(reason);
         }
-        self.edit(work, sku, &SkuEdit { is_stockless, is_archived, ..SkuEdit::default() });
+        undo.extend(self.changed_settings(values).into_iter().map(Box::new).map(UndoRow::Setting));
+        let new_listings = self.data.listings_everywhere(&skus);
+        if old_listings != new_listings {
+            undo.push(self.data.mapping_row(&old_listings, &new_listings));
+        }
         let [was, is] = [before, status(self)].map(Option::unwrap_or_default);
         let previous = SkuEdit {
             is_stockless: (was.is_stockless != is.is_stockless).then_some(was.is_stockless),
@@ -316,12 +420,7 @@ impl Engine {
             let row = UndoRow::Renamed { from: from.clone(), into };
             Effect::new("Renamed", &from, summary, Ok(alloc::vec![row]))
         } else {
-            Effect::new(
-                "Merged",
-                &from,
-                summary,
-                Err("merged stock and orders cannot be told apart"),
-            )
+            Effect::new("Merged", &from, summary, Err(Permanence::Merged))
         };
         Ok(Some(Effect { kind: ChangeKind::Skus, ..effect }))
     }
@@ -353,7 +452,7 @@ impl Engine {
         self.close_order(work, request)?;
         let order = self.order_label(&OrderId::new(&request.channel, &request.order));
         let summary = format!("{order}: {}", request.outcome.name());
-        let undo = Err("only a report of its shop changes a closed order");
+        let undo = Err(Permanence::OrderClosed);
         Ok(Effect { plural: "several orders", ..Effect::new("Closed", &order, summary, undo) })
     }
 

@@ -8,7 +8,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use super::undo::UndoRow;
-use crate::command::ListingSpec;
+use crate::command::{ListingSpec, SkuSettings};
 use crate::links::catalogue::CatalogueRequest;
 use crate::links::names::{ItemId, NameSource};
 use crate::listing::ListingId;
@@ -59,6 +59,35 @@ impl Data {
         }
         all
     }
+
+    /// The listings of some SKUs on all channels.
+    pub(super) fn listings_everywhere(&self, skus: &BTreeSet<String>) -> Vec<SkuListing> {
+        self.channels.keys().flat_map(|channel| self.listings_of(channel, skus)).collect()
+    }
+
+    /// The SKUs whose listings these settings may change. An id leaves the SKU that had it.
+    pub(super) fn relisted_skus(&self, sku: &str, settings: &SkuSettings) -> BTreeSet<String> {
+        let mut skus = BTreeSet::new();
+        if settings.listings.is_some() || settings.more.is_some() {
+            skus.insert(sku.to_string());
+        }
+        let more = settings.more.iter().flatten();
+        let more = more.flat_map(|(channel, specs)| specs.iter().map(move |spec| (channel, spec)));
+        for (channel, spec) in settings.listings.iter().flatten().chain(more) {
+            let holders = spec.ids().filter_map(|id| self.mapped_to(channel, id));
+            skus.extend(holders.map(|holder| holder.to_string()));
+        }
+        skus
+    }
+
+    /// The row that undoes a mapping which was just applied.
+    pub(super) fn mapping_row(&self, before: &[SkuListing], after: &[SkuListing]) -> UndoRow {
+        let added = after.iter().filter(|listing| !before.contains(listing)).cloned().collect();
+        let removed = before.iter().filter(|listing| !after.contains(listing));
+        let removed = removed
+            .map(|listing| (listing.clone(), self.mapped_to(&listing.channel, &listing.spec.id)));
+        UndoRow::Mapped(Mapped { added, removed: removed.collect() })
+    }
 }
 
 impl Engine {
@@ -90,11 +119,7 @@ impl Engine {
         if before == after && !confirms {
             return MovementOutcome::Duplicate;
         }
-        let added = after.iter().filter(|listing| !before.contains(listing)).cloned().collect();
-        let removed = before.iter().filter(|listing| !after.contains(listing));
-        let removed = removed
-            .map(|listing| (listing.clone(), self.data.mapped_to(&channel, &listing.spec.id)));
-        done.push(UndoRow::Mapped(Mapped { added, removed: removed.collect() }));
+        done.push(self.data.mapping_row(&before, &after));
         MovementOutcome::Applied
     }
 

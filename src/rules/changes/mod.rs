@@ -6,6 +6,7 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `actions` | API requests that are kept as a change |
+//! | `settings` | settings that an undo restores |
 //! | `counts` | counted levels, and their undo |
 //! | `receipts` | goods that are expected and have arrived under a reference |
 //! | `documents` | purchase orders and transfers |
@@ -28,6 +29,7 @@ mod listings;
 mod live;
 mod owned;
 mod receipts;
+mod settings;
 mod skus;
 pub mod stocktakes;
 mod undo;
@@ -55,7 +57,8 @@ pub use receipts::{Arrival, PurchaseTerms, Receipt, ReceiptLine, ReceivedLine};
 pub use skus::SkuRow;
 use undo::UndoRow;
 
-pub use stored::changes::actions::ActionRequest;
+pub use stored::changes::actions::{ActionName, ActionRequest, Permanence};
+pub use stored::changes::settings::{ChannelSetting, Setting};
 pub use stored::changes::{
     Change, ChangeHeader, ChangeKind, ChangeRows, ChangeStep, Changes, RetainedRows, Undo,
 };

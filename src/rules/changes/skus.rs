@@ -69,11 +69,22 @@ impl Engine {
         SkuRow { sku, description, components, low_at, cost, is_discontinued }: SkuRow,
         done: &mut Vec<UndoRow>,
     ) -> MovementOutcome {
+        let edit = SkuEdit { description, is_discontinued, cost, ..SkuEdit::default() };
+        let settings = SkuSettings { components, low_at, edit, ..SkuSettings::default() };
+        self.map_for_change(work, sku, settings, done)
+    }
+
+    /// Applies settings. The undo row covers those that a [`SkuRow`] has.
+    pub(super) fn map_for_change(
+        &mut self,
+        work: &mut Work,
+        sku: String,
+        settings: SkuSettings,
+        done: &mut Vec<UndoRow>,
+    ) -> MovementOutcome {
         let (before, is_new) =
             (sku_snapshot(&self.data, &sku), self.data.stock.get(sku.as_str()).is_none());
-        let edit = SkuEdit { description, is_discontinued, cost, ..SkuEdit::default() };
         let previous = numbers_of(&self.data, &sku);
-        let settings = SkuSettings { components, low_at, edit, ..SkuSettings::default() };
         if let Reply::Rejected(reason) = self.map(work, &sku, settings) {
             return MovementOutcome::Rejected(reason);
         }

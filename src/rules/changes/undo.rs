@@ -20,12 +20,12 @@ use crate::machine::{Engine, Work};
 use crate::order::OrderSet;
 use crate::skus::SkuMerge;
 use crate::stock::booking::NewMovement;
-use crate::{Id, Key, Reply};
+use crate::{Amount, Id, Key, Reply};
 
 pub(super) use stored::changes::undo::{Moved, UndoRow};
 
 /// The units that open orders commit, by SKU and location. An undo does not change them, so it looks each SKU up once.
-type OrderedUnits = BTreeMap<String, BTreeMap<Id, i64>>;
+type OrderedUnits = BTreeMap<String, BTreeMap<Id, Amount>>;
 
 impl Engine {
     /// The undo rows for a command's movements, from position `first` on. Omits the adjustments
@@ -61,7 +61,7 @@ impl Engine {
         };
         if change.undo.is_some() {
             return Reply::Done;
-        } else if change.is_final && change.header.action.is_some() {
+        } else if change.permanence.is_some() {
             return Reply::Rejected(alloc::format!("change {id} cannot be undone"));
         } else if change.is_final {
             return Reply::Rejected(alloc::format!(
@@ -197,6 +197,7 @@ impl Engine {
             UndoRow::Status { sku, previous } => {
                 self.check_edit(&sku, &previous).map(|()| self.edit(work, &sku, &previous))
             }
+            UndoRow::Setting(setting) => self.undo_setting(work, change, *setting),
             UndoRow::Returned(taken) => self.undo_return(work, change, &taken),
             UndoRow::Renamed { from, into } => self.undo_rename(work, change, from, into),
             UndoRow::Document(undo) => {
@@ -259,20 +260,22 @@ impl Engine {
     }
 
     /// The committed units of a level that belong to no order.
-    fn unordered_units(&self, sku: &str, location: &str, ordered: &mut OrderedUnits) -> i64 {
-        let committed = self.data.level(sku, location).map_or(0, |level| level.committed);
+    fn unordered_units(&self, sku: &str, location: &str, ordered: &mut OrderedUnits) -> Amount {
+        let level = self.data.level(sku, location).unwrap_or_default();
         if self.before_0_4() {
-            return committed;
+            return level.committed.into();
         }
         let ordered = ordered.entry(sku.into()).or_insert_with(|| {
             let open: Vec<u64> = self.order_index.ranks(OrderSet::OpenOf(sku), None).collect();
             let all = self.data.ordered_units(&open).into_iter();
-            all.filter_map(|((line_sku, at), units)| {
-                (line_sku == sku).then_some((at, units.floor()))
-            })
-            .collect()
+            all.filter_map(|((line_sku, at), units)| (line_sku == sku).then_some((at, units)))
+                .collect()
         });
-        committed.saturating_sub(ordered.get(location).copied().unwrap_or(0))
+        let of_orders = ordered.get(location).copied().unwrap_or_default();
+        if self.before_0_5() {
+            return level.committed.saturating_sub(of_orders.floor()).into();
+        }
+        level.exact_committed() - of_orders
     }
 
     /// Records the opposite of a movement. Of a sale, a transfer or incoming units, only the part
@@ -287,21 +290,22 @@ impl Engine {
     ) -> Result<(), String> {
         use MovementKind::{Adjustment, Cancellation, Incoming, Sale};
         let Moved { kind, sku, quantity, location, .. } = moved;
-        let (units, here) = (quantity.floor(), location.as_str());
+        let (units, here) = (*quantity, location.as_str());
         let there = moved.to_location.as_deref().unwrap_or(here);
         let on_the_way = |at| self.data.incoming(sku, at, moved.reference.as_deref().unwrap_or(""));
         let left = match kind {
             Sale => self.unordered_units(sku, here, ordered),
-            Incoming => on_the_way(here),
-            MovementKind::Transfer => on_the_way(there),
+            Incoming => on_the_way(here).into(),
+            MovementKind::Transfer => on_the_way(there).into(),
             _ => units,
         };
-        let back = if units > 0 { left.clamp(0, units) } else { units };
-        let opposites: &[(MovementKind, i64, &str)] = match kind {
+        let back = if units > 0 { left.clamp(Amount::ZERO, units) } else { units };
+        let arrived = Amount::from(moved.arrived);
+        let opposites: &[(MovementKind, Amount, &str)] = match kind {
             Sale => &[(Cancellation, back, here)],
             Cancellation => &[(Sale, back, here)],
             MovementKind::Fulfilment => &[(Adjustment, back, here), (Sale, back, here)],
-            MovementKind::Receipt => &[(Adjustment, -back, here), (Incoming, moved.arrived, here)],
+            MovementKind::Receipt => &[(Adjustment, -back, here), (Incoming, arrived, here)],
             Incoming => &[(Incoming, -back, here)],
             MovementKind::Transfer => &[(Incoming, -back, there), (Adjustment, back, here)],
             _ => &[(Adjustment, -back, here)],
@@ -310,16 +314,15 @@ impl Engine {
             (alloc::format!("undo:{change}"), alloc::format!("undo of change {change}"));
         let unplaced = || Occurrence::new(&named.name, named.index, moved.at);
         let (occurrence, mut count) = (moved.occurrence.clone().unwrap_or_else(unplaced), None);
-        for (kind, units, location) in opposites {
-            let amount = -quantity.remainder() + *units;
-            if amount == 0 {
+        for (kind, amount, location) in opposites {
+            if *amount == 0 {
                 continue;
             }
             let movement = NewMovement {
                 reference: moved.reference.clone(),
                 reason: Some(&reason),
                 occurred: Some(moved.at),
-                ..NewMovement::new(work, *kind, sku, 0, location, &cause).of_amount(amount)
+                ..NewMovement::new(work, *kind, sku, 0, location, &cause).of_amount(*amount)
             };
             let recorded = if *kind == Adjustment {
                 self.undo_adjustment(work, &movement, &occurrence).map(|later| count = later)
@@ -330,7 +333,7 @@ impl Engine {
                 alloc::format!("{sku:?} at {location}: {}", rejection.reason())
             })?;
         }
-        self.undo_departure(work, moved, back);
+        self.undo_departure(work, moved, back.floor());
         if back != units {
             let what = if *kind == Sale { "been shipped or cancelled" } else { "arrived" };
             let gone = units - back;
@@ -344,7 +347,7 @@ impl Engine {
                 self.data.changes_mut().record_single(
                     work.stamp.now,
                     [reference, sku, here],
-                    -units,
+                    -units.floor(),
                 );
             }
         }

@@ -1,17 +1,21 @@
 //! Promise: the requests of an action are one change with a plain name, and its undo keeps all later events.
 
-use state::changes::{ActionRequest, Change, ChangeStep};
+use state::changes::{ActionName, ActionRequest, Change, ChangeStep, Permanence, Setting};
+use state::channel::Definition;
 use state::command::{ApiRequest, SkuSettings};
 use state::ledger::MovementKind;
 use state::limits::ACTIONS_PER_TOKEN_MAX;
+use state::links::catalogue::LinkState;
+use state::locations::LocationKind;
 use state::order::{OrderId, Removal};
 use state::skus::SkuEdit;
+use state::stock::escrow::Size;
 use state::stock::returns::ReturnedGoods;
-use state::{Command, Reply};
+use state::{Amount, Command, Reply};
 
 use crate::common::skus::merge;
 use crate::common::{
-    Node, START, ask, counted, definition, image, key, map, movements, refund, request,
+    Node, START, ask, catalogue, counted, definition, image, key, map, movements, refund, request,
 };
 
 fn receipt(id: &str, sku: &str, units: i64) -> Command {
@@ -140,8 +144,7 @@ fn a_rename_is_undone_and_a_merge_is_only_listed() {
     let merged = act(&mut node, "a", merge("MUG", "CUP", false));
     assert_eq!(names(&node), ["Received MUG", "Renamed MUG", "Merged MUG"]);
     assert!(matches!(undo(&mut node, merged), Reply::Rejected(_)));
-    let summary = &node.state.data().changes.by_id()[&merged].header.summary;
-    assert!(summary.contains("no undo, because merged stock"), "{summary}");
+    assert_eq!(node.state.data().changes.by_id()[&merged].permanence, Some(Permanence::Merged));
     undo(&mut node, received);
     assert_eq!(on_hand(&node, "CUP", "main"), 100);
 }
@@ -186,4 +189,135 @@ fn an_unlink_is_listed_and_undone() {
     assert_eq!((names(&node), is_linked(&node)), (vec!["Unlinked MUG"], false));
     undo(&mut node, change);
     assert!(is_linked(&node));
+}
+
+/// Applies the setting of a command as an action, and returns its log index.
+fn set(node: &mut Node, command: Command) -> u64 {
+    let name = ActionName { verb: "Changed".into(), object: "shop".into() };
+    let setting = ActionRequest::Set(name, Box::new(Setting::of(command).unwrap()));
+    let action = key(&node.index.to_string());
+    node.apply(ask(ApiRequest::Action(action, setting)));
+    node.index
+}
+
+// A person would have to remember the earlier value, or an undo would end somebody else's pause.
+#[test]
+fn a_setting_is_restored_unless_it_was_changed_again() {
+    let mut node = ledger();
+    let pause = |reason: &str| Command::Pause {
+        channel: "shop".into(),
+        reason: reason.into(),
+        for_ms: None,
+    };
+    let place = |location: &str| Command::PutPlaces {
+        channel: "shop".into(),
+        places: [("7".into(), Some(location.into()))].into(),
+        sums: [].into(),
+    };
+    node.apply(place("north"));
+    node.apply(catalogue::request(&["linking", "shop", "create"]));
+    let values = |node: &Node| {
+        let data = node.state.data();
+        let (shop, links) = (&data.channels["shop"], &data.catalogues.channels["shop"]);
+        let of_shop = (&shop.definition, &shop.paused, shop.closed, &shop.places.locations);
+        let of_locations = (&data.locations, &data.location_kinds.stated);
+        format!("{:?}", (of_shop, of_locations, links.mode, links.backorders_intended))
+    };
+    let before = values(&node);
+    for command in [
+        pause("holiday"),
+        place("south"),
+        Command::CloseChannel { channel: "shop".into(), until: None },
+        Command::PutChannel {
+            name: "shop".into(),
+            definition: Definition { burst: 77, ..definition("main") },
+        },
+        Command::PutLocations(vec!["north".into(), "main".into()]),
+        Command::PutLocationKind { location: "main".into(), kind: Some(LocationKind::Supplier) },
+        catalogue::request(&["linking", "shop", "manual"]),
+        catalogue::request(&["backorders", "shop", "yes"]),
+    ] {
+        let change = set(&mut node, command.clone());
+        assert_ne!(values(&node), before, "{command:?}");
+        undo(&mut node, change);
+        assert_eq!(values(&node), before, "{command:?}");
+    }
+    let change = set(&mut node, pause("holiday"));
+    node.apply(pause("repair"));
+    undo(&mut node, change);
+    assert_eq!(node.state.data().channels["shop"].paused.as_ref().unwrap().reason, "repair");
+}
+
+// A wrong listing id would have to be looked up in the shop again.
+#[test]
+fn listings_backorders_and_quotas_are_undone() {
+    let mut node = ledger();
+    node.apply(map("MUG", &["shop"]));
+    let settings = SkuSettings {
+        listings: Some([].into()),
+        abandon: true,
+        backorder: Some(5),
+        escrow: Some(Size::Units(3)),
+        ..SkuSettings::default()
+    };
+    node.apply(ask(edit("form", "MUG", settings)));
+    let change = node.index;
+    let values = |node: &Node| {
+        let data = node.state.data();
+        let backorder = data.stock.get("MUG").unwrap().margins.get().backorder;
+        let has_quota = data.escrow.skus.get("MUG").is_some_and(|quotas| quotas.size.is_on());
+        (data.listing("shop", "MUG").is_some(), backorder, has_quota)
+    };
+    assert_eq!(values(&node), (false, 5, true));
+    undo(&mut node, change);
+    assert_eq!(values(&node), (true, 0, false));
+}
+
+// A listing that was ignored by mistake would never link itself.
+#[test]
+fn ignoring_a_listing_is_undone() {
+    let mut node = ledger();
+    node.deliver("shop", vec![catalogue::fact("product P1 v1 11=JUG")]);
+    let link = |node: &Node| node.state.entry_named("shop", "11").unwrap().link;
+    let ignore =
+        ActionRequest::Unlink { channel: "shop".into(), ids: vec!["11".into()], abandon: true };
+    node.apply(ask(ApiRequest::Action(key("form"), ignore)));
+    let change = node.index;
+    assert_eq!(
+        (names(&node), link(&node)),
+        (vec!["Ignored listings in shop"], LinkState::Excluded)
+    );
+    undo(&mut node, change);
+    assert!(matches!(link(&node), LinkState::Open(_)));
+}
+
+// The ledger's lines have whole units, so their opposites would lose the fractions.
+#[test]
+fn movements_of_a_fractional_bundle_are_undone_exactly() {
+    use MovementKind::{Cancellation, Fulfilment, Return, Sale};
+    let mut node = ledger();
+    let components = Some(vec![("MUG".into(), Amount::from_ticks(Amount::TICKS / 4))]);
+    node.apply(Command::Map {
+        sku: "QUARTER".into(),
+        settings: SkuSettings { components, ..SkuSettings::default() },
+    });
+    let exact = |node: &Node| {
+        let level = node.state.data().level("MUG", "main").unwrap();
+        [level.exact_on_hand(), level.exact_committed()]
+    };
+    let mut made = Vec::new();
+    for (id, kind, units) in
+        [("a", Sale, 7), ("b", Fulfilment, 5), ("c", Cancellation, 1), ("d", Return, 2)]
+    {
+        let before = exact(&node);
+        made.push((
+            act(&mut node, id, movements(vec![request(id, kind, "QUARTER", units)])),
+            before,
+        ));
+        assert_ne!(exact(&node), before, "{id}");
+    }
+    for (change, before) in made.into_iter().rev() {
+        undo(&mut node, change);
+        assert_eq!(exact(&node), before);
+    }
 }

@@ -7,8 +7,9 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::Key;
+use crate::changes::settings::Setting;
 use crate::changes::undo::Moved;
-use crate::changes::{Change, Changes};
+use crate::changes::{Change, ChangeKind, Changes};
 use crate::command::{ApiRequest, CloseOrder, Movements, SkuSettings};
 use crate::order::OrderId;
 use crate::skus::SkuMerge;
@@ -23,7 +24,33 @@ pub enum ActionRequest {
     MergeSku(SkuMerge),
     Return(OrderId, ReturnedGoods),
     CloseOrder(CloseOrder),
-    Unlink { channel: String, ids: Vec<String>, abandon: bool },
+    Unlink {
+        channel: String,
+        ids: Vec<String>,
+        abandon: bool,
+    },
+    Set(ActionName, Box<Setting>),
+    /// Lists an action that other commands have carried out.
+    Note(ChangeKind, ActionName, Permanence),
+}
+
+/// The reason why an action has no undo.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Permanence {
+    /// Earlier secrets are not kept.
+    Credentials,
+    /// An undo must not give anybody access.
+    People,
+    /// The removed data is not kept.
+    Removed,
+    /// Merged stock and orders cannot be told apart.
+    Merged,
+    /// Reports of a closed order are merged with its outcome.
+    OrderClosed,
+    /// It started work, and replaced no value.
+    Performed,
+    /// Its opposite is an action with checks of its own.
+    Manual,
 }
 
 impl ApiRequest {
@@ -48,6 +75,14 @@ pub struct ActionName {
     pub verb: String,
     /// For example, a SKU.
     pub object: String,
+}
+
+impl ActionName {
+    /// The whole name. The object may be empty.
+    #[must_use]
+    pub fn text(&self) -> String {
+        alloc::format!("{} {}", self.verb, self.object).trim_end().into()
+    }
 }
 
 /// A return that an action has taken.

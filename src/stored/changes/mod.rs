@@ -7,6 +7,7 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `actions` | API requests that are kept as a change |
+//! | `settings` | settings that an undo restores |
 //! | `documents` | purchase orders and transfers |
 //! | `receipts` | expected and arrived goods |
 //! | `listings`, `skus` | rows that edit the listings or the data of a SKU |
@@ -21,6 +22,7 @@ pub mod feeds;
 pub mod listings;
 pub mod live;
 pub mod receipts;
+pub mod settings;
 pub mod skus;
 pub mod stocktakes;
 pub mod undo;
@@ -34,7 +36,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use types::policy::Policy;
 
-use crate::changes::actions::ActionName;
+use crate::changes::actions::{ActionName, Permanence};
 use crate::changes::documents::{DocumentCommand, Documents};
 use crate::changes::feeds::{FeedEvent, HeldFile, StockFeed};
 use crate::changes::listings::SkuListings;
@@ -138,6 +140,12 @@ pub enum ChangeKind {
     Kits,
     /// A channel goes live.
     Live,
+    /// Settings, and other actions that every reader may see.
+    #[serde(rename = "since 5: Settings")]
+    Settings,
+    /// Actions on people, credentials and the cluster. Only administrators see them.
+    #[serde(rename = "since 5: Administration")]
+    Administration,
 }
 
 /// The description of a change.
@@ -196,6 +204,9 @@ pub struct Change {
     pub is_final: bool,
     /// Set once somebody undoes it. The undo is finished when no piece is left.
     pub undo: Option<Undo>,
+    /// Set for an action that never had an undo.
+    #[serde(with = "formats::since_5")]
+    pub permanence: Option<Permanence>,
 }
 
 /// The undo of a change.

@@ -20,6 +20,7 @@ use crate::changes::actions::TakenReturn;
 use crate::changes::documents::DocumentUndo;
 use crate::changes::listings::Mapped;
 use crate::changes::receipts::Receipt;
+use crate::changes::settings::{ChangedSetting, Setting};
 use crate::changes::skus::Edited;
 use crate::changes::{Changes, RetainedRows};
 use crate::ledger::{LevelCount, Movement, Occurrence, SkuAt};
@@ -66,6 +67,9 @@ pub enum UndoRow {
     /// It changed a purchase order or a transfer.
     #[serde(rename = "since 5: Document")]
     Document(Box<DocumentUndo>),
+    /// It changed a setting.
+    #[serde(rename = "since 5: Setting")]
+    Setting(Box<ChangedSetting>),
 }
 
 /// The part of a [`Movement`] that its opposite needs.
@@ -74,7 +78,7 @@ pub enum UndoRow {
 pub struct Moved {
     pub kind: MovementKind,
     pub sku: String,
-    /// Only an adjustment can have a part of a unit.
+    /// An adjustment, or the movement of a kit's component, can have a part of a unit.
     pub quantity: Amount,
     pub location: String,
     pub to_location: Option<String>,
@@ -121,6 +125,13 @@ impl UndoRow {
                 renames.follow_policies(policies, change);
             }
             Self::Edited(edited) => edited.follow(renames, change),
+            Self::Setting(setting) => {
+                for value in [&mut setting.before, &mut setting.after] {
+                    if let Setting::BackorderLimit(sku, _) | Setting::Quota(sku, _) = value {
+                        renames.follow(sku, change);
+                    }
+                }
+            }
             Self::Live { .. } | Self::Returned(_) | Self::Renamed { .. } => {}
         }
         row

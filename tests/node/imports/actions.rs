@@ -1,7 +1,7 @@
 //! Promise: each command, and the requests with one `Change-Key`, are a change that can be undone.
 
 use serde_json::json;
-use testkit::{Cluster, TOKEN};
+use testkit::{CHANNEL, Cluster, Node, READER, TOKEN};
 
 use crate::imports::files::done;
 
@@ -39,4 +39,31 @@ async fn commands_and_keyed_requests_are_changes() {
     assert_eq!(node.post("/v1/changes/key:other/undo", &json!({})).await.status, 404);
     assert_eq!(node.post("/v1/changes/key:k/undo", &json!({})).await.status, 200);
     assert_eq!(node.get("/v1/stock/MUG").await["on_hand"], 21);
+    Box::pin(settings_and_people_are_listed(node)).await;
+}
+
+async fn settings_and_people_are_listed(node: &Node) {
+    let newest = async || node.get("/v1/changes").await["items"][0].clone();
+    let is_paused =
+        async || !node.get(&format!("/v1/channels/{CHANNEL}")).await["paused"].is_null();
+    done(node, &["channel", "pause", CHANNEL]);
+    let pause = newest().await;
+    assert_eq!(pause["name"], format!("Paused updates to {CHANNEL}"));
+    assert!(is_paused().await);
+    done(node, &["change", "undo", &pause["id"].to_string(), "--yes"]);
+    assert!(!is_paused().await);
+
+    done(node, &["user", "invite", "Ann", "--role", "owner"]);
+    let invited = newest().await;
+    assert_eq!([&invited["name"], &invited["no_undo"]], ["Invited Ann as owner", "people"]);
+    let path = format!("/v1/changes/{}", invited["id"]);
+    assert_eq!(node.post(&format!("{path}/undo"), &json!({})).await.status, 422);
+    assert_eq!(node.post("/v1/changes/last/undo", &json!({})).await.status, 404);
+    let reader = format!("Bearer {READER}");
+    for (path, status) in [("/v1/changes", 200), (path.as_str(), 404)] {
+        let headers = [("authorization", reader.as_str())];
+        let response = node.api("GET", path, &headers, String::new()).await.unwrap();
+        assert_eq!(response.status, status);
+        assert!(!response.text().contains("Ann"), "{}", response.text());
+    }
 }

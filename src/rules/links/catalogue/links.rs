@@ -72,6 +72,21 @@ impl Engine {
         }
     }
 
+    /// Gives an ignored entry its earlier state. It may link itself at the end of the command.
+    pub(crate) fn restore_unlinked(
+        &mut self,
+        channel: &str,
+        id: &str,
+        link: LinkState,
+        is_undone: bool,
+    ) {
+        let key: ItemId = ItemId::new(channel, id);
+        if let Some(entry) = self.data.catalogues.entries.get(&key).map(Packed::get) {
+            self.put_entry(&key, Some(&CatalogueEntry { link, is_undone, ..entry }));
+            self.record_renamed(channel, id);
+        }
+    }
+
     /// Follows the ids whose names have changed, and links the listings that have waited for one of these SKUs.
     pub(crate) fn follow_catalogues(&mut self, work: &mut Work, skus: &[String]) {
         if self.data.catalogues.entries.is_empty() {

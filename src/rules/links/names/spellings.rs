@@ -6,7 +6,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use crate::Data;
-use crate::changes::{ActionRequest, ChangeRows, ChangeStep};
+use crate::changes::{ActionRequest, ChangeRows, ChangeStep, ChannelSetting, Setting};
 use crate::channel::{Channel, Definition};
 use crate::command::{ApiRequest, Command, Fact, Segment};
 use crate::erp::ErpFact;
@@ -101,6 +101,16 @@ impl Engine {
                     })
                     .for_each(location);
             }
+            Command::Request {
+                request: ApiRequest::Action(_, ActionRequest::Set(_, set)), ..
+            } => match &mut **set {
+                Setting::Locations(locations) => locations.iter_mut().for_each(location),
+                Setting::Channel(_, ChannelSetting::Places { places, sums }) => {
+                    let summed = sums.values_mut().flatten();
+                    places.values_mut().flatten().chain(summed).for_each(location);
+                }
+                _ => {}
+            },
             Command::Request { request: ApiRequest::Hold(request), .. } => {
                 request
                     .lines
