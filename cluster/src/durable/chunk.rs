@@ -30,6 +30,22 @@ pub(crate) fn split_row(row: &[u8]) -> Option<(&[u8], u32)> {
     Some((key, u32::from_be_bytes(*number)))
 }
 
+/// The bytes of a value in each chunk but the last. `None` if the key leaves no room.
+pub(crate) fn room(key: &[u8], record_bytes_max: usize) -> Option<usize> {
+    record_bytes_max
+        .checked_sub(key.len() + NUMBER_BYTES + LAST_HEADER_BYTES)
+        .filter(|room| *room > 0)
+}
+
+/// The part of its value that a chunk holds.
+pub(crate) fn payload(chunk: &[u8]) -> Option<&[u8]> {
+    match *chunk.first()? {
+        MORE => chunk.get(1..),
+        LAST => chunk.get(LAST_HEADER_BYTES..),
+        _ => None,
+    }
+}
+
 /// Splits a value into records. Each has at most `record_bytes_max` bytes with its key. Returns `None` if the key
 /// leaves no room for a value.
 pub(crate) fn split(
@@ -37,10 +53,7 @@ pub(crate) fn split(
     value: &[u8],
     record_bytes_max: usize,
 ) -> Option<Vec<(Vec<u8>, Vec<u8>)>> {
-    let room = record_bytes_max.checked_sub(key.len() + NUMBER_BYTES + LAST_HEADER_BYTES)?;
-    if room == 0 {
-        return None;
-    }
+    let room = room(key, record_bytes_max)?;
     let count = u32::try_from(value.len().div_ceil(room).max(1)).ok()?;
     let mut rest = value;
     let mut records = Vec::new();

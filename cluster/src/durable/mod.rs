@@ -24,6 +24,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::{self, File, TryLockError};
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -369,6 +370,33 @@ impl Db {
         let rows = self.0.tree.range(chunk::row(key, 0)..=chunk::row(key, u32::MAX));
         let mut entries = DbEntries { next_weight: PAGE_RECORDS_MIN, ..self.entries(rows) };
         entries.next().transpose().map(|entry| entry.map(|(_, value)| value))
+    }
+
+    /// Reads some bytes of a value, which must exist and never change. Only sled's own checksums cover them.
+    pub fn get_part(&self, key: &[u8], bytes: Range<usize>) -> Result<Vec<u8>, DbError> {
+        let lacking = || self.corrupt(key, "lacks a chunk");
+        let room = chunk::room(key, self.0.records.record_bytes_max()).ok_or_else(lacking)?;
+        let mut part = Vec::new();
+        for number in bytes.start / room..bytes.end.div_ceil(room) {
+            let row = chunk::row(key, u32::try_from(number).map_err(|_| lacking())?);
+            let stored = self.0.tree.get(&row).map_err(self.failed("cannot read"))?;
+            let payload = stored.as_deref().and_then(chunk::payload).ok_or_else(lacking)?;
+            self.touch(&row, payload.len() * PAGE_RECORDS_MIN);
+            let before = number * room;
+            let own = bytes.start.saturating_sub(before)..room.min(bytes.end - before);
+            part.extend_from_slice(payload.get(own).ok_or_else(lacking)?);
+        }
+        Ok(part)
+    }
+
+    /// The least key in `from..to`. Its value is not read.
+    pub fn first_key(&self, from: &[u8], to: &[u8]) -> Result<Option<Vec<u8>>, DbError> {
+        let Some(row) = self.range(from, to).rows.next() else { return Ok(None) };
+        let (row, _) = row.map_err(self.failed("cannot read"))?;
+        let Some((key, _)) = chunk::split_row(&row) else {
+            return Err(self.corrupt(&row, "is not a key and a chunk number"));
+        };
+        Ok(Some(key.to_vec()))
     }
 
     /// Iterates over whole values in ascending order of their keys, from `from` inclusive to `to` exclusive.

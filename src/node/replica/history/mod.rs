@@ -3,9 +3,9 @@
 //! Records are keyed by log index, so a replayed entry writes the same records again. Movements are chained over the
 //! whole ledger: each one's hash covers it and the one before. The module `bodies` describes how bodies are stored.
 //!
-//! Each movement names the log index of the previous movement of the same SKU. So writing needs no index, and the
-//! history of a SKU is read backwards, newest first. Past levels, and orders that wait for missing units, are found in
-//! the same way.
+//! Each movement names the log index of the previous movement of the same SKU. So the history of a SKU is read
+//! backwards, newest first. Past levels, and orders that wait for missing units, are found in
+//! the same way. The module `offsets` finds a SKU within a large entry.
 
 use std::io::{Read, Write};
 use std::path::Path;
@@ -29,6 +29,7 @@ mod confirmations;
 mod damage;
 mod mover;
 mod names;
+mod offsets;
 mod recent;
 mod rewrite;
 
@@ -40,6 +41,9 @@ const BODIES: u8 = 2;
 const ARRIVALS: u8 = 3;
 const NEEDED: u8 = 4;
 const CONFIRMATIONS: u8 = 5;
+const OFFSETS: u8 = 6;
+/// Each record of movements has at least this many bytes. They hold its format, its count and the time of its first movement.
+const HEAD_BYTES: usize = 32;
 /// The format byte under which movements are hashed. It never changes, or the chain would break at an upgrade. The
 /// fields are those of the oldest format that holds the movement, so a type that grows changes no hash.
 const CHAIN_FORMAT: u8 = 1;
@@ -67,6 +71,7 @@ pub struct History {
     db: Db,
     bodies: Arc<bodies::BodyStore>,
     mover: Arc<mover::BodyMover>,
+    tables: Arc<offsets::TableCache>,
     /// True from a [`write`](Self::write) until the next [`catch_up`](Self::catch_up).
     has_written: Arc<AtomicBool>,
     /// The first entry that was applied since it was opened. Earlier damage has left no hole from there on.
@@ -102,7 +107,14 @@ impl History {
         let db = Db::open_or_salvage(dir, RecordSize::Medium)?;
         let bodies = Arc::new(bodies::BodyStore::of(&db));
         let applied_from = Arc::new(AtomicU64::new(u64::MAX));
-        Ok(Self { db, bodies, mover: Arc::default(), has_written: Arc::default(), applied_from })
+        Ok(Self {
+            db,
+            bodies,
+            mover: Arc::default(),
+            tables: Arc::default(),
+            has_written: Arc::default(),
+            applied_from,
+        })
     }
 
     /// Returns an error if damage may have removed records from this index on. A reader would take the rest for all.
@@ -168,14 +180,10 @@ impl History {
                 return None;
             }
             let index = next;
-            match self.lines(index) {
-                Ok(lines) => {
-                    let of_sku = lines.map(|lines| lines.0).unwrap_or_default();
-                    let mut of_sku: Vec<(u64, Movement, Hash)> = of_sku
-                        .into_iter()
-                        .filter(|(movement, _)| movement.sku == sku)
-                        .map(|(movement, hash)| (index, movement, hash))
-                        .collect();
+            match self.lines_of_sku(index, sku) {
+                Ok(Lines(lines)) => {
+                    let mut of_sku: Vec<(u64, Movement, Hash)> =
+                        lines.into_iter().map(|(movement, hash)| (index, movement, hash)).collect();
                     // The first movement of the entry points to an earlier entry, and the others to this one.
                     next = of_sku.first().map_or(0, |(_, movement, _)| movement.previous);
                     of_sku.reverse();
@@ -206,12 +214,22 @@ impl History {
         let (mut low, mut high) = (0, through.saturating_add(1));
         while low < high {
             let middle = low + (high - low) / 2;
-            match self.between(middle, through).next().transpose()? {
-                Some((index, movement, _)) if movement.time <= time => low = index + 1,
+            match self.first_entry(middle, through)? {
+                Some((index, booked)) if booked <= time => low = index + 1,
                 _ => high = middle,
             }
         }
         Ok(low)
+    }
+
+    /// The log index and the time of the first entry with movements in a range.
+    fn first_entry(&self, from: u64, through: u64) -> Result<Option<(u64, u64)>, HistoryError> {
+        self.check_from(from)?;
+        let end = movements_key(through.saturating_add(1));
+        let Some(key) = self.db.first_key(&movements_key(from), &end)? else { return Ok(None) };
+        let head = self.db.get_part(&key, 0..HEAD_BYTES)?;
+        let (_count, time): (u64, u64) = codec::decode_from(&mut head.as_slice())?;
+        Ok(key.last_chunk::<8>().map(|index| (u64::from_be_bytes(*index), time)))
     }
 
     /// The movements from one log index through another, in the order of the log.
@@ -263,6 +281,7 @@ impl History {
         let (mut batch, mut chain) = (WriteBatch::default(), ChainCheck::default());
         while let Some((key, value)) = next_record(from)? {
             chain.add(&key, &value);
+            offsets::put_imported(&mut batch, &key, &value);
             batch.insert(key, value);
             if batch.len() >= IMPORT_BATCH {
                 self.write(std::mem::take(&mut batch))?;
@@ -310,7 +329,9 @@ pub fn put_movements(
 
 /// Adds the movements of an entry, with their hashes, to a batch.
 pub fn put_lines(batch: &mut WriteBatch, index: u64, lines: &Lines) {
-    batch.insert(movements_key(index), codec::encode(lines));
+    let record = codec::encode(lines);
+    offsets::put(batch, index, lines, &record);
+    batch.insert(movements_key(index), record);
 }
 
 /// Adds an entry's deliveries to a batch.
