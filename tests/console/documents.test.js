@@ -71,3 +71,14 @@ test("a transfer ends when its rest is received back at the origin", async () =>
   await sees(page, /\b0 units on the way/);
   assert.deepEqual([await incoming(), await button("All arrived").count()], [0, 0]);
 });
+
+test("the stock totals are read again after a receipt, but not with each refresh", async () => {
+  await page.goto("stock?search=teapot");
+  await sees(page, "0 products · 0 on hand");
+  let reads = 0;
+  page.on("request", (request) => (reads += Number(request.url().includes("stock/totals"))));
+  for (let n = 0; n < 2; n++) await page.waitForResponse(/stock\?search=teapot/);
+  assert.equal(reads, 0);
+  await node.run("stock", "receive", "TEAPOT", "3");
+  await sees(page, "1 product · 3 on hand");
+});

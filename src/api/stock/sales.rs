@@ -26,9 +26,17 @@ const BLOCK: u64 = 256;
 
 type UnitsByChannel = BTreeMap<String, i64>;
 
-/// The sales of whole blocks of the log, by their first index. Committed movements never change, so no sum gets stale.
+/// The sales of consecutive log entries of one block.
+#[derive(Clone)]
+struct CachedSales {
+    /// The index after the last entry.
+    end: u64,
+    sums: Vec<(String, i64)>,
+}
+
+/// The sales by their first log index. Committed movements never change, so no sum gets stale.
 #[derive(Default)]
-pub(crate) struct SalesCache(Mutex<BTreeMap<u64, Vec<(String, i64)>>>);
+pub(crate) struct SalesCache(Mutex<BTreeMap<u64, CachedSales>>);
 
 impl SalesCache {
     /// Adds the sales of some log entries to `sold`. `read` sums uncached entries, or returns `None` to give up.
@@ -41,16 +49,17 @@ impl SalesCache {
         while !entries.is_empty() {
             let start = entries.start;
             let end = (start + 1).next_multiple_of(BLOCK).min(entries.end);
-            let is_complete = end - start == BLOCK;
-            let cached = if is_complete { self.0.lock().get(&start).cloned() } else { None };
-            let sums = if let Some(sums) = cached {
-                sums
-            } else {
-                let Some(sums) = read(start..end)?.map(Vec::from_iter) else { return Ok(None) };
-                self.0.lock().extend(is_complete.then(|| (start, sums.clone())));
-                sums
-            };
-            for (channel, units) in sums {
+            let cached = self.0.lock().get(&start).filter(|part| part.end <= end).cloned();
+            let mut part = cached.unwrap_or(CachedSales { end: start, sums: Vec::new() });
+            if part.end < end {
+                let Some(mut sums) = read(part.end..end)? else { return Ok(None) };
+                for (channel, units) in part.sums {
+                    add_units(&mut sums, channel, units);
+                }
+                part = CachedSales { end, sums: sums.into_iter().collect() };
+                self.0.lock().insert(start, part.clone());
+            }
+            for (channel, units) in part.sums {
                 add_units(&mut sold, channel, units);
             }
             entries.start = end;
@@ -89,15 +98,20 @@ pub(crate) fn report(
     let mut report =
         SalesReport { hours: 0, sold: BTreeMap::new(), shortfalls: view::count(shortfalls) };
     let (mut from, mut lines_left) = (frozen.index + 1, LINES_MAX);
+    let mut starts = Vec::new();
     for hours in PERIODS {
         let end = from;
         from =
             history.first_after(now_ms().saturating_sub(hours * HOUR_MS), end.saturating_sub(1))?;
+        starts.push(from);
         let read = |entries| read_sales(history, entries, &mut lines_left);
         let Some(sold) = cache.add(report.sold.clone(), from..end, read)? else { break };
         (report.hours, report.sold) = (hours, sold);
     }
-    cache.0.lock().retain(|start, _| *start >= from);
+    cache
+        .0
+        .lock()
+        .retain(|start, _| *start >= from && start.is_multiple_of(BLOCK) || starts.contains(start));
     Ok(report)
 }
 
@@ -128,13 +142,13 @@ mod tests {
 
     // A period begins and ends inside a block, and the newest block still grows.
     #[test]
-    fn only_whole_blocks_are_cached() {
+    fn only_new_entries_are_read() {
         let cache = SalesCache::default();
         let units = |entries: Range<u64>| {
             UnitsByChannel::from([("shop".into(), entries.sum::<u64>().cast_signed())])
         };
         for (entries, uncached) in
-            [(10..600, 590), (10..700, 434), (0..768, 512), (0..768, 0), (256..300, 44)]
+            [(10..600, 590), (10..700, 100), (0..768, 324), (0..768, 0), (256..300, 44)]
         {
             let mut read = 0;
             let sold = cache.add(UnitsByChannel::new(), entries.clone(), |part| {

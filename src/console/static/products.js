@@ -81,14 +81,17 @@
     }
   });
 
-  // Reads the totals at the pace of the page, and at once after a search or an action.
+  // The totals need a pass over all products. So they are read only after a search, an action or a change of the list, or at this age.
+  const TOTALS_AGE_MS = 60000;
   async function keepTotals(last = {}) {
-    const isDue = last.generation !== generation || performance.now() > last.due;
+    const list = byId("stock")?.textContent;
+    const isDue = last.generation !== generation || last.list !== list || performance.now() > last.due;
     if (isDue && byId("totals") && !document.hidden && !byId("sign-in").open) {
-      last.generation = generation;
+      Object.assign(last, { generation, list });
       const page = await read(`/console/stock/totals${location.search}`).catch(() => null);
-      byId("totals")?.replaceChildren(page?.getElementById("totals")?.textContent ?? "");
-      last.due = performance.now() + REFRESH_MS;
+      const text = page?.getElementById("totals")?.textContent ?? "";
+      byId("totals")?.replaceChildren(text);
+      last.due = performance.now() + (text ? TOTALS_AGE_MS : REFRESH_MS);
     }
     setTimeout(keepTotals, TYPING_MS, last);
   }
