@@ -27,7 +27,8 @@ pub fn typed(field: &str, text: &str) -> Result<i64, String> {
 
 /// Reads an amount of money in ten-thousandths, with either decimal mark. Further decimals are dropped.
 pub fn money(field: &str, cell: &str) -> Result<i64, String> {
-    let digits = Digits::of(cell.trim_matches(['$', '€', '£', '¥', ' ']));
+    let bare = cell.trim_matches(['$', '€', '£', '¥', ' ']);
+    let digits = Digits::of(without_exponent(bare).as_deref().unwrap_or(bare));
     let (text, mark) = (digits.text.as_str(), digits.mark());
     if mark.is_none() && text.contains(['.', ',']) {
         return Err(format!(
@@ -48,6 +49,15 @@ pub fn money(field: &str, cell: &str) -> Result<i64, String> {
         .then(amount)
         .flatten()
         .ok_or_else(|| format!("{field}: {} is no amount such as 12.50", quoted(cell)))
+}
+
+/// Writes out a number with an exponent, such as `3.5E-01`, with more than three decimals.
+fn without_exponent(cell: &str) -> Option<String> {
+    if !cell.contains(['E', 'e']) {
+        return None;
+    }
+    let number: f64 = cell.replace(',', ".").parse().ok()?;
+    Some(format!("{number:.6}"))
 }
 
 /// Ten-thousandths with two or four decimals. Three could be read as a thousand's digits.

@@ -59,7 +59,7 @@ pub fn read(
     let has_stock = columns.has(Field::OnHand)
         || columns.has(Field::Available)
         || !columns.has(Field::Location) && !wide::columns(&table, options).is_empty();
-    let rows = skus::descriptions(&mut table, has_stock, reading)?;
+    let rows = skus::descriptions(&mut table, options, has_stock, reading)?;
     if !has_stock {
         table.columns.record_unused(stock::EXPORTED, reading);
     }

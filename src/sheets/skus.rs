@@ -9,7 +9,8 @@ use crate::columns::Field::{
     Quantity, Sku,
 };
 use crate::columns::{is_among, key};
-use crate::table::Table;
+use crate::stock::Sums;
+use crate::table::{Row, Table};
 use crate::{Document, FileOptions, LineError, Reading, name, quoted};
 
 pub(crate) const FIELDS: [Field; 8] =
@@ -74,7 +75,7 @@ pub fn read(
             "the header needs sku, and one of name, barcode, picture, reorder_point and cost";
         return Err(columns.lacking(reason, "sku=Item,name=Text"));
     }
-    let rows = descriptions(&mut table, false, reading)?;
+    let rows = descriptions(&mut table, options, false, reading)?;
     table.columns.record_unused("", reading);
     Ok(rows)
 }
@@ -88,9 +89,16 @@ fn yes_or_no(cell: &str) -> Result<i64, String> {
     }
 }
 
+/// The number that a row of sums would add up.
+fn summed(row: &Row<'_>) -> Option<i64> {
+    let field = if row.columns.has(Cost) { Cost } else { LowAt };
+    crate::number::money(field.name(), row.text(field)?).ok()
+}
+
 /// Reads the rows of a table that has details. With `has_stock`, it has quantities too.
 pub(crate) fn descriptions(
     table: &mut Table<'_>,
+    options: FileOptions<'_>,
     has_stock: bool,
     reading: &mut Reading,
 ) -> Result<Vec<DescriptionRow>, LineError> {
@@ -111,11 +119,16 @@ pub(crate) fn descriptions(
         .filter(|field| !has_texts || columns.is_named(*field))
         .collect();
     let (numbers, mut rows) = (table.numbers(&[LowAt], reading), Vec::new());
+    let mut sums = Sums::new(options);
     table.rows(reading, |row, reading| {
         let Some(sku) = row.sku()? else {
             reading.leave_out(row.line, "without a SKU");
             return Ok(());
         };
+        // With quantities, those tell the rows of sums.
+        if has_numbers && !has_stock && sums.sku_of(row, Ok(summed(row)), reading)?.is_none() {
+            return Ok(());
+        }
         let barcode = row.word(Barcode);
         barcode.as_deref().map(|cell| name::check("barcode", cell)).transpose()?;
         let barcode = barcode.map(|cell| name::without_decimals(&cell).unwrap_or(&cell).into());

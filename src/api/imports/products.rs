@@ -23,11 +23,12 @@ pub(super) fn plan(
     file.is_product_sheet = true;
     let mut reading = Reading::default();
     let is_location = Locations::new(data, location_query, &mut reading)?.matcher();
-    let form = FileOptions { is_location: Some(&is_location), ..file.options() };
+    let is_known = |sku: &str| data.stock.get(sku).is_some();
+    let form =
+        FileOptions { is_sku: Some(&is_known), is_location: Some(&is_location), ..file.options() };
     let sheet = sheets::products::read(file.document(), form, &mut reading);
     let ProductSheet { rows, has_stock } = sheet.map_err(|error| file.rejection(&error))?;
     let (valid, mut rows) = (rows.len(), skus::described(data, rows, &mut reading));
-    let is_known = |sku: &str| data.stock.get(sku).is_some();
     rows.retain_mut(|lined| {
         details::remove_current(data, &mut lined.row);
         details::cells(&lined.row).iter().any(Option::is_some)

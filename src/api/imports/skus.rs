@@ -2,8 +2,8 @@
 
 use std::collections::{HashMap, HashSet};
 
-use sheets::Reading;
 use sheets::skus::{ComponentRow, DescriptionRow, NameRole};
+use sheets::{FileOptions, Reading};
 use state::Data;
 use state::changes::{ChangeKind, SkuRow};
 use state::limits::KIT_DEPTH_MAX;
@@ -145,7 +145,9 @@ pub(super) fn described(
 
 pub(super) fn texts(data: &Data, file: &Upload) -> Result<Plan, Problem> {
     let mut reading = Reading::default();
-    let rows = sheets::skus::read(file.document(), file.options(), &mut reading);
+    let is_sku = |sku: &str| data.stock.get(sku).is_some();
+    let form = FileOptions { is_sku: Some(&is_sku), ..file.options() };
+    let rows = sheets::skus::read(file.document(), form, &mut reading);
     let rows = described(data, rows.map_err(|error| file.rejection(&error))?, &mut reading);
     plan(file, reading, rows.len(), PlannedRows::Skus(ChangeKind::Skus, rows))
 }

@@ -88,11 +88,25 @@ async fn a_cost_file_renames_no_variant() {
             ("Handle,Title,Option1 Value,SKU,Cost\ntee,Tee,Small,S,1\ntee,,Large,L,1\n", "1.00"),
             ("SKU,Name,Cost\nS,Tee,2\nL,Tee,2\n", "2.00"),
             ("SKU,Description,Cost\nS,Tee,3\n", "3.00"),
+            ("SKU,Cost\nS,1.01325E+03\nL,1\nTotal,1014.25\n", "1013.25"),
+            ("SKU;Cost\nS;3,5e-01\nL;1\nTotal cost;1,35\n", "0.35"),
+            ("SKU,Cost\nS,1.125E+00\n", "1.1250"),
         ] {
             upload(node, path, file).await;
             assert_eq!(product(node, "S").await, json!(["Small tee", cost, 11]), "{file}");
         }
     }
+    assert!(!export(node, "").await.contains("Total"));
+    for cost in ["4.00638E+12", "-1E+00", "1E+999"] {
+        assert_eq!(
+            node.post(PATH, &json!({ "sku": "S", "cost": cost })).await.status,
+            422,
+            "{cost}"
+        );
+    }
+    done(node, &["stock", "receive", "SUM", "1"]);
+    upload(node, PATH, "SKU,Cost\nSUM,2\n").await;
+    assert_eq!(product(node, "SUM").await[1], "2.00");
     upload(node, &format!("{PATH}?columns=name%3DTitle"), "SKU,Title,Cost\nS,Tee,3\n").await;
     assert_eq!(product(node, "S").await[0], "Tee");
 }
