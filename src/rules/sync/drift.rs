@@ -294,7 +294,13 @@ impl Engine {
                 Some((to, target))
             });
             let Some((source, (to, target))) = source.zip(target) else { continue };
-            if source == target {
+            // The next report of a feed, an ERP or a marketplace would take back its half alone.
+            let is_reported = |location: &str| {
+                self.data.is_managed(&sku, location) || self.data.check_writable(location).is_err()
+            };
+            if source == target
+                || !self.before_0_5() && is_reported(&source) != is_reported(&target)
+            {
                 continue;
             }
             let followed =

@@ -136,13 +136,16 @@ fn a_marketplace_sells_its_mirror_by_itself() {
     assert_eq!(sellable(&then(node, &["channel store main", "map A store"])), 16);
 }
 
-// A supplier's levels stayed on sale for weeks after its last file.
-#[test]
-fn a_supplier_whose_feed_is_overdue_is_not_offered() {
-    let change = |node: &mut Node, step| drop(node.apply(Command::Change { step, token: None }));
-    let feed = |node: &mut Node, event| change(node, ChangeStep::Feed("far".into(), event));
-    let after_two_hours = |node| then(node, &["wait 2m", "wait 1s", "wait 1s"]);
-    let mut node = story("channel store main from=main+north; map A store");
+fn change(node: &mut Node, step: ChangeStep) {
+    drop(node.apply(Command::Change { step, token: None }));
+}
+
+fn feed(node: &mut Node, event: FeedEvent) {
+    change(node, ChangeStep::Feed("far".into(), event));
+}
+
+/// Adds a feed whose first file confirms the level of `A`.
+fn confirm_by_feed(node: &mut Node, location: &str) {
     let settings = FeedSettings {
         source: FeedSource::Upload([0; 32]),
         every_ms: Some(HOUR_MS),
@@ -152,16 +155,44 @@ fn a_supplier_whose_feed_is_overdue_is_not_offered() {
         is_trusted: false,
         follows_private_redirects: false,
     };
-    feed(&mut node, FeedEvent::Put(settings));
+    feed(node, FeedEvent::Put(settings));
     let header = ChangeHeader { rows: 1, feed: Some("far".into()), ..ChangeHeader::default() };
-    change(&mut node, ChangeStep::Begin(header));
-    let seen = node.state.data().standing_count("A", "north").map_or(0, |count| count.index);
-    let (id, sku, location) = ("1".into(), "A".into(), "north".into());
+    change(node, ChangeStep::Begin(header));
+    let seen = node.state.data().standing_count("A", location).map_or(0, |count| count.index);
+    let (id, sku, location) = ("1".into(), "A".into(), location.into());
     let rows =
         ChangeRows::Levels(vec![CountedLevel { id, sku, location, difference: 0, seen, at: None }]);
     let chunk = ChangeStep::Piece { change: node.index, through: 1, rows };
-    change(&mut node, chunk);
-    feed(&mut node, FeedEvent::Booked(None));
+    change(node, chunk);
+    feed(node, FeedEvent::Booked(None));
+}
+
+// The feed's next file would restore the units at the origin, while the destination kept them.
+#[test]
+fn opposite_edits_are_no_transfer_if_a_feed_has_one_side() {
+    let script = |node, text: &str| continued(node, text.split("; ").map(String::from));
+    for (has_feed, on_hand) in [(false, 7), (true, 9)] {
+        let mut node = story(
+            "channel store main; places store 7=north; adjustment A =9 @main as-of=99; adjustment A =7 @north as-of=99",
+        );
+        if has_feed {
+            confirm_by_feed(&mut node, "main");
+        }
+        node = script(node, "claim store 1; several A store 21 21@7; sync A; push store A");
+        node = script(
+            node,
+            "sync store A 7; push store A~2; sync store A~2 9; wait 5m; looked store 20s",
+        );
+        assert_eq!(level(&node, "main").0, on_hand);
+    }
+}
+
+// A supplier's levels stayed on sale for weeks after its last file.
+#[test]
+fn a_supplier_whose_feed_is_overdue_is_not_offered() {
+    let after_two_hours = |node| then(node, &["wait 2m", "wait 1s", "wait 1s"]);
+    let mut node = story("channel store main from=main+north; map A store");
+    confirm_by_feed(&mut node, "north");
     let mut node = then(node, &["wait 119m"]);
     assert_eq!(offered(&after_two_hours(node.clone())), 16, "the seller's own warehouse");
     assert_eq!(set_kind(&mut node, "north", LocationKind::Supplier), Reply::Done);

@@ -45,7 +45,7 @@ fn count_around(times: &[Millis], at: Millis) -> usize {
 impl Data {
     /// Returns true if a level follows a stock feed (an imported file), or an ERP that gets no
     /// pushes.
-    fn is_managed(&self, sku: &str, location: &str) -> bool {
+    pub(crate) fn is_managed(&self, sku: &str, location: &str) -> bool {
         let compared = self.level(sku, location).and_then(|level| level.compared);
         let erp = compared.and_then(|compared| self.channels.get(compared.channel.as_str()));
         let counts = self.counts(sku, location);
