@@ -74,7 +74,7 @@ pub(crate) struct Plan {
     /// The references under which it receives goods.
     pub(super) references: Vec<String>,
     pub(super) terms: PurchaseTerms,
-    /// True if its counts are computed from the state, so that they have all movements up to then.
+    /// True if its quantities are computed from the state, so that they have all movements up to then.
     pub(super) is_of_state: bool,
     /// The lines that a person has edited in this cluster's export, in ascending order.
     pub(super) edited: Vec<u64>,

@@ -228,6 +228,7 @@ fn rest(data: &Data, request: &ArrivalQuery) -> Result<Plan, Problem> {
     let lines = (1..).zip(rows).map(|(line, row)| Lined { line, row }).collect();
     Ok(Plan {
         terms: terms(data, &reference),
+        is_of_state: true,
         references: Vec::from_iter((!reference.is_empty()).then(|| reference.clone())),
         ..Plan::new(PlannedRows::Receipt { reference, delivery, lines }, digest)
     })

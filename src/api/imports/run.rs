@@ -247,6 +247,7 @@ impl Import {
                 response.faults.join("\n") + "\nnothing was changed",
             ));
         }
+        response.notes.extend(check_transfers(rehearsal, &plan)?);
         rehearsal.differences = page_size(self.query.differences.or(Some(rehearsal.differences)));
         let mut preview =
             Preview { new_locations: plan.new_locations.clone(), outdated, ..rehearsal.preview() };
@@ -369,6 +370,14 @@ impl Import {
         });
         named.await
     }
+}
+
+/// Refuses a plan that receives units of a transfer which were put back, or returns its warning.
+fn check_transfers(rehearsal: &Rehearsal, plan: &Plan) -> Result<Option<String>, Problem> {
+    if !matches!(plan.kind(), ChangeKind::Receipt | ChangeKind::Movements) {
+        return Ok(None);
+    }
+    rehearsal.change().check_arrivals(plan.is_of_state)
 }
 
 /// The response for a file of levels that repeats the latest change.

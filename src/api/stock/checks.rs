@@ -1,11 +1,12 @@
-//! The checks of an import for single movements: misspelt locations, and implausible quantities.
+//! The checks of an import for single movements: misspelt locations, implausible quantities, and transfers that were put back.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use state::Data;
 use state::command::MovementRequest;
 use state::ledger::MovementKind;
 
+use super::documents::transit::{Transit, may_be_in_transit};
 use super::locations;
 use crate::changes::preview::{HUGE_INCREASE, is_large_fall, is_large_increase};
 use crate::http::view::nearest;
@@ -67,6 +68,59 @@ impl MovementChecks {
             }
         }
         note
+    }
+}
+
+/// The transfers whose units a request receives, by reference and SKU.
+pub(super) struct ReceivedTransfers(BTreeMap<(String, String), Transit>);
+
+impl ReceivedTransfers {
+    pub(super) async fn new(
+        admin: &AdminApi,
+        movements: &[MovementInput],
+    ) -> Result<Self, Problem> {
+        let mut keys = BTreeSet::new();
+        for MovementInput { kind, sku, reference, .. } in movements {
+            let Some(reference) = reference else { continue };
+            let replica = admin.read();
+            let data = replica.state().data();
+            let sku = data.sku_named(sku);
+            if kind.name() == MovementKind::Receipt.name()
+                && may_be_in_transit(data, reference, sku)
+            {
+                keys.insert((reference.clone(), sku.to_string()));
+            }
+        }
+        if keys.is_empty() {
+            return Ok(Self(BTreeMap::new()));
+        }
+        let read = admin.read_state(move |frozen, history| {
+            let found = keys.into_iter().filter_map(|key: (String, String)| {
+                let transit = Transit::of(&frozen.data, history, &key.0, &key.1)?;
+                Some((key, transit))
+            });
+            Ok(Self(found.collect()))
+        });
+        read.await
+    }
+
+    /// Rejects a receipt of units that were put back, or returns its warning.
+    pub(super) fn check(
+        &mut self,
+        data: &Data,
+        checked: &mut Result<MovementRequest, String>,
+    ) -> Option<String> {
+        let movement = checked.as_ref().ok().filter(|one| one.kind == MovementKind::Receipt)?;
+        let transit = self.0.get_mut(&(movement.reference.clone()?, movement.sku.clone()))?;
+        // A repetition would be compared with its own result.
+        if data.recorded_movements.get(&movement.key).is_some() {
+            return None;
+        }
+        let outcome = transit.receive(movement.quantity, false);
+        outcome.unwrap_or_else(|reason| {
+            *checked = Err(reason);
+            None
+        })
     }
 }
 

@@ -9,7 +9,7 @@ use state::ledger::{MovementKind, MovementRejection};
 use state::limits::{NAME_LEN_MAX, REQUEST_MOVEMENTS_MAX};
 use state::{Data, MovementOutcome};
 
-use super::checks::{MovementChecks, implausible};
+use super::checks::{MovementChecks, ReceivedTransfers, implausible};
 use super::documents::{expected_warning, expecting};
 use super::location_kinds::{count_warning, master, master_warning};
 use crate::http::extract::{Json, Query, RequestBody};
@@ -58,6 +58,7 @@ pub(crate) async fn post(
     // The SKU and the location of each count.
     let mut counts = Vec::with_capacity(ids.len());
     let mut checks = MovementChecks::new(&admin, &request.movements).await?;
+    let mut transfers = ReceivedTransfers::new(&admin, &request.movements).await?;
     let mut notes = Vec::new();
     for requested in request.movements {
         let replica = admin.read();
@@ -65,7 +66,8 @@ pub(crate) async fn post(
         let awaited = awaited_at(&requested, data);
         let mut checked = check(requested, awaited.as_deref().unwrap_or(&main), data);
         let spelling = checked.as_mut().ok().and_then(|movement| checks.respell(movement));
-        notes.push((checked.as_ref().ok().and_then(|movement| warning(data, movement)), spelling));
+        let note = checked.as_ref().ok().and_then(|movement| warning(data, movement));
+        notes.push((transfers.check(data, &mut checked).or(note), spelling));
         if let Some(movement) = checked.as_ref().ok()
             && unless_large
         {

@@ -1,7 +1,7 @@
 //! Promise: purchase orders and transfers are corrected and ended, by the old commands as by the new ones.
 
 use serde_json::json;
-use testkit::{Cluster, Node};
+use testkit::{Cluster, Node, TOKEN};
 
 use crate::support::api::{send, upload};
 use crate::support::command::{at, run};
@@ -107,4 +107,81 @@ async fn a_cancellation_returns_only_units_that_are_away() {
     command("stock receive POT 50 --reference NOTE-2").ends(0, "");
     command("stock document cancel T-POT").ends(0, "15 units back");
     assert_eq!(node.get("/v1/stock/POT").await["on_hand"], 150);
+
+    upload(node, "/v1/imports/stock", "sku,on_hand\nPAN,100\nLID,100\nTIN,100\nBOX,100\n").await;
+    units_that_are_back_do_not_arrive(node).await;
+    doubted_units_arrive_only_if_entered(node).await;
+}
+
+/// Presses the button "All arrived" of a page of release 0.4, and returns the refusal, if any.
+async fn all_arrived(node: &Node, reference: &str) -> String {
+    let origin = ("sec-fetch-site", "same-origin");
+    let signed_in =
+        node.api("POST", "/console/sign-in", &[origin], format!("token={TOKEN}")).await.unwrap();
+    let headers = [origin, ("cookie", signed_in.header("set-cookie").split(';').next().unwrap())];
+    let form = format!("reference={reference}&location=north");
+    node.api("POST", "/console/receive/all", &headers, form).await.unwrap().text()
+}
+
+// This adjustment leaves the units open, as a receipt at the origin did in release 0.4.
+async fn units_that_are_back_do_not_arrive(node: &Node) {
+    let command = |words: &str| run(&mut at(node, words));
+    command("stock transfer PAN 50 --to north --reference T-PAN").ends(0, "");
+    let transfer = node.get("/v1/changes").await["items"][0]["id"].to_string();
+    let back = json!({ "id": "back", "kind": "adjustment", "sku": "PAN", "quantity": 45, "reference": "T-PAN" });
+    send(node, "POST", "/v1/movements", &json!({ "movements": [back] })).await;
+    let (undo, refusal) = (format!("/v1/changes/{transfer}/undo"), "put back or delivered");
+    for words in [
+        "stock document receive T-PAN",
+        "stock document receive T-PAN PAN=6",
+        "stock incoming --arrived T-PAN",
+        "stock receive PAN 6 --reference T-PAN",
+    ] {
+        command(words).ends(1, refusal);
+    }
+    let receipt = |id: &str, units: i64| json!({ "id": id, "kind": "receipt", "sku": "PAN", "quantity": units, "location": "north", "reference": "T-PAN" });
+    for (path, body) in [
+        ("/v1/imports/receipt?reference=T-PAN", json!({ "sku": "PAN", "arrived": 6 })),
+        ("/v1/imports/stock", receipt("file", 6)),
+        (
+            "/v1/movements",
+            json!({ "atomic": true, "movements": [receipt("a", 3), receipt("b", 3)] }),
+        ),
+        (format!("{undo}?dry_run=true").as_str(), json!({})),
+        (undo.as_str(), json!({})),
+    ] {
+        let response = node.post(path, &body).await.text();
+        assert!(response.contains(refusal), "{path}: {response}");
+    }
+    assert!(all_arrived(node, "T-PAN").await.contains(refusal));
+    for outcome in ["applied", "duplicate"] {
+        let request = json!({ "movements": [receipt("rest", 5)] });
+        assert_eq!(
+            node.post("/v1/movements", &request).await.json()["results"][0]["outcome"],
+            outcome
+        );
+    }
+    command("stock document close T-PAN").ends(0, "Closed");
+    let stock = node.get("/v1/stock/PAN").await;
+    assert_eq!([&stock["on_hand"], &stock["incoming"]], [100, 0]);
+}
+
+async fn doubted_units_arrive_only_if_entered(node: &Node) {
+    let command = |words: &str| run(&mut at(node, words));
+    for sku in ["BOX", "TIN", "LID"] {
+        command(&format!("stock transfer {sku} 20 --to north --reference T-{sku}")).ends(0, "");
+    }
+    let undo = format!("change undo {} --yes", node.get("/v1/changes").await["items"][0]["id"]);
+    command("stock adjust LID 20 --reason back").ends(0, "");
+    command("stock incoming --arrived T-LID").ends(1, "enter the units");
+    command(&undo).ends(1, "put back or delivered");
+    upload(node, "/v1/imports/stock", "sku,location,on_hand\nLID,main,99\nTIN,main,82\n").await;
+    command("stock document cancel T-LID").ends(0, "Cancelled");
+    command("stock document receive T-TIN").ends(1, "enter the units");
+    command("stock document receive T-TIN TIN=20").ends(0, "count it there");
+    assert_eq!(all_arrived(node, "T-BOX").await, "");
+    for (sku, units) in [("BOX", 100), ("TIN", 102), ("LID", 99)] {
+        let stock = node.get(&format!("/v1/stock/{sku}")).await;
+        assert_eq!([&stock["on_hand"], &stock["incoming"]], [units, 0], "{sku}");
+    }
 }

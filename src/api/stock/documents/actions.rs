@@ -1,6 +1,6 @@
 //! `/v1/documents/actions`: resolves the names in an action, and lets the state decide it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::State;
 use axum::http::HeaderMap;
@@ -10,6 +10,7 @@ use state::limits::{NAME_LEN_MAX, RECEIPT_LINES_MAX};
 use state::{Data, Id, Key};
 
 use super::origins::departures;
+use super::transit::Transit;
 use super::{destinations, find, keeping_erp, master, missing, recalls};
 use crate::http::extract::{Json, RequestBody};
 use crate::http::propose::idempotency;
@@ -126,7 +127,39 @@ fn plan(
         lines,
     };
     recalls::check(data, history, document, &command)?;
-    Ok((command, master(data, document).map(|erp| master_warning(&erp)).or(surplus)))
+    let doubt = check_arrivals(data, history, document, &command)?;
+    Ok((command, master(data, document).map(|erp| master_warning(&erp)).or(doubt).or(surplus)))
+}
+
+/// Refuses a receipt of units that were put back, and returns the first warning.
+fn check_arrivals(
+    data: &Data,
+    history: &History,
+    document: &Document,
+    command: &DocumentCommand,
+) -> Result<Option<String>, Problem> {
+    let DocumentCommand { reference, lines, verb, digest, .. } = command;
+    // A repeated request would be compared with its own result.
+    let mut earlier = data.changes.by_id().values();
+    if *verb != DocumentVerb::Receive || earlier.any(|change| change.header.digest == *digest) {
+        return Ok(None);
+    }
+    let mut arriving: BTreeMap<&str, i64> = BTreeMap::new();
+    for line in lines {
+        let sum = arriving.entry(line.sku.as_str()).or_default();
+        *sum = sum.saturating_add(line.units);
+    }
+    if lines.is_empty() {
+        let skus = document.lines.keys().map(|(sku, _)| sku.as_str());
+        arriving.extend(skus.map(|sku| (sku, data.in_transit(reference, sku))));
+    }
+    let mut warning = None;
+    for (sku, units) in arriving {
+        let Some(mut transit) = Transit::of(data, history, reference, sku) else { continue };
+        let checked = transit.receive(units, lines.is_empty());
+        warning = warning.or(checked.map_err(|reason| Problem::unprocessable("rejected", reason))?);
+    }
+    Ok(warning)
 }
 
 /// A known location, in the ledger's spelling.

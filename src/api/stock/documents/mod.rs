@@ -3,6 +3,7 @@
 pub(super) mod actions;
 pub(crate) mod origins;
 mod recalls;
+pub(crate) mod transit;
 
 use std::collections::BTreeSet;
 use std::ops::Bound;

@@ -5,15 +5,13 @@
 
 use std::collections::BTreeMap;
 
+use state::Data;
 use state::changes::documents::{
     Departure, Document, DocumentCommand, DocumentReader, DocumentUnits, DocumentVerb, Ending,
     LineDeparture,
 };
-use state::changes::is_count;
-use state::ledger::{Movement, MovementKind};
-use state::skus::is_of_merge;
-use state::{Data, Id};
 
+use super::transit::Transit;
 use crate::Problem;
 use node::replica::history::History;
 
@@ -30,10 +28,17 @@ pub(super) fn check(
     let mut doubted = Vec::new();
     for (sku, departures) in recalled(data, document, command) {
         let units: i64 = departures.iter().map(|departure| departure.units).sum();
-        if units > units_away(data, history, &command.reference, &sku, &departures)? {
+        let oldest = departures.iter().map(|sent| sent.occurrence.index).min().unwrap_or(0);
+        let transit = Transit::read(data, history, &command.reference, &sku, oldest);
+        if units > transit.map_err(|error| Problem::internal(error.to_string()))?.returnable() {
             doubted.extend(departures.iter().map(|sent| format!("{sku:?} at {}", sent.origin)));
         }
     }
+    refuse_if_any(doubted)
+}
+
+/// Asks for a count of these levels, if there are any.
+pub(super) fn refuse_if_any(mut doubted: Vec<String>) -> Result<(), Problem> {
     if doubted.is_empty() {
         return Ok(());
     }
@@ -80,61 +85,4 @@ fn recalled(
         }
     }
     by_sku
-}
-
-/// Returns true for a movement of a document. Unrelated movements share the empty reference.
-fn belongs_to(movement: &Movement, reference: &str) -> bool {
-    movement.reference.as_deref().unwrap_or_default() == reference
-        && (!reference.is_empty()
-            || matches!(movement.kind, MovementKind::Transfer | MovementKind::Incoming)
-            || movement.arrived > 0
-            || movement.corrects.is_some())
-}
-
-/// The units that left under a reference, less its arrivals and the unexplained increases at the origins.
-///
-/// The history is read back beyond the departures, to a point at which the reference had no open units.
-fn units_away(
-    data: &Data,
-    history: &History,
-    reference: &str,
-    sku: &str,
-    departures: &[Departure],
-) -> Result<i64, Problem> {
-    let mut oldest = departures.iter().map(|sent| sent.occurrence.index).min().unwrap_or(0);
-    let origins: Vec<&Id> = departures.iter().map(|sent| &sent.origin).collect();
-    let in_transit = data.in_transit(reference, sku);
-    let (mut open, mut away) = (in_transit, 0_i64);
-    // The sum of the corrections at the origins, by the log index that they correct.
-    let mut corrections: BTreeMap<u64, i64> = BTreeMap::new();
-    let names = data.history_names(sku);
-    for line in history.of_names(&names) {
-        let (index, movement, _) = line.map_err(|error| Problem::internal(error.to_string()))?;
-        if index < oldest && open <= 0 {
-            break;
-        }
-        oldest = oldest.min(index);
-        let Movement { kind, quantity, arrived, .. } = movement;
-        if !kind.is_physical() || is_of_merge(&movement) || is_count(&movement) {
-            continue;
-        }
-        if belongs_to(&movement, reference) {
-            let announces = matches!(kind, MovementKind::Transfer | MovementKind::Incoming);
-            open -= if announces { quantity } else { -arrived };
-            away -= kind.on_hand_sign().unwrap_or(0) * quantity;
-        } else if origins.iter().any(|origin| origin.as_str() == movement.location.as_str()) {
-            if let Some(corrected) = &movement.corrects {
-                *corrections.entry(corrected.index).or_default() += quantity;
-                continue;
-            }
-            let units = quantity - arrived + corrections.get(&index).copied().unwrap_or(0);
-            // A receipt of more than the open units is a supplier's delivery.
-            let may_be_put_back = kind == MovementKind::Adjustment
-                || kind == MovementKind::Receipt && units <= in_transit;
-            if may_be_put_back {
-                away -= units.max(0);
-            }
-        }
-    }
-    Ok(away)
 }

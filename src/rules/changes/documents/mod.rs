@@ -140,6 +140,13 @@ impl Data {
             || self.changes.documents.get(reference).is_some_and(|old| old.is_unclassified)
     }
 
+    /// Returns true if any line of a reference may be a transfer. Before release 0.5, only the history tells.
+    #[must_use]
+    pub fn may_have_transfer(&self, reference: &str) -> bool {
+        let document = self.changes.documents.get(reference);
+        self.before_0_5() || document.is_some_and(|one| one.origin.is_some() || one.is_unclassified)
+    }
+
     /// The incoming units of a SKU under a reference, at all locations.
     #[must_use]
     pub fn in_transit(&self, reference: &str, sku: &str) -> i64 {
