@@ -25,6 +25,9 @@ pub struct ChannelDetails {
     pub backlog: usize,
     /// Pushes without a response yet.
     pub in_flight: usize,
+    /// The 20 oldest pushes that the channel accepted but does not show yet. Only its owner lists them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unconfirmed: Vec<UnconfirmedPush>,
     /// Listings that wait for a push because of a sale.
     pub urgent: usize,
     /// When the first of them must be shown.
@@ -81,6 +84,18 @@ pub struct ChannelDetails {
     /// The conditions of the channel and of its listings, as `/v1/attention` has them. `notes` has a line for each.
     #[serde(default)]
     pub conditions: Vec<crate::attention::AttentionItem>,
+}
+
+/// A push that a channel accepted, and that its latest reading lacks.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct UnconfirmedPush {
+    pub sku: String,
+    /// The channel's id of the listing.
+    pub listing: String,
+    /// The quantity that was pushed.
+    pub quantity: i64,
+    /// The quantity in the latest reading.
+    pub shown: i64,
 }
 
 /// The work of an ERP.

@@ -202,6 +202,7 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
         owner: channel.owner.map(|owner| owner.node),
         backlog: state.due().count(name),
         in_flight: state.flights().count(name),
+        unconfirmed: pushes::unconfirmed(admin, state.data(), name),
         urgent: state.urgent().count(name),
         next_deadline: next.map(rfc3339),
         failing: state.failures().count(name),

@@ -1,20 +1,43 @@
 //! `/v1/channels/{channel}/…`: operations on a channel's pushes.
 
+use std::cmp::Reverse;
+
 use axum::extract::State;
 use axum::http::HeaderMap;
 use state::channel::{Channel, Definition};
 use state::command::RequestedChange;
 use state::limits::NAME_LEN_MAX;
 use state::listing::sku_of;
-use state::{Command, Id, Millis};
+use state::{Command, Data, Id, Millis};
 
 use crate::channels;
 use crate::http::extract::{Json, Path, Query, RequestBody};
 use crate::{AdminApi, Problem};
 use base::clock::{parse_rfc3339, rfc3339};
-use model::channels::{ChannelDetails, PauseRequestBody, PushRequest, PushSwitch, RefusedListing};
+use model::channels::{
+    ChannelDetails, PauseRequestBody, PushRequest, PushSwitch, RefusedListing, UnconfirmedPush,
+};
 use model::errors::decode;
 use model::page::{ListPage, Paging};
+use node::metrics::notes::ListingNote;
+
+/// Unconfirmed pushes that a channel lists.
+const UNCONFIRMED_MAX: usize = 20;
+
+/// The oldest pushes that a channel accepted but does not show yet. They raise no alert before the channel's deadline.
+pub(super) fn unconfirmed(admin: &AdminApi, data: &Data, name: &str) -> Vec<UnconfirmedPush> {
+    let mut all = Vec::new();
+    for (known_as, note) in admin.metrics.notes.of_listings(name) {
+        let ListingNote::NotShown { revision, shown, age } = note else { continue };
+        let Some(listing) = data.listing(name, &known_as) else { continue };
+        let in_flight = listing.push.in_flight().filter(|sent| sent.revision == revision);
+        let Some(quantity) = in_flight.map(|sent| sent.quantity) else { continue };
+        let sku = sku_of(&known_as).to_string();
+        all.push((age, UnconfirmedPush { sku, listing: listing.spec.id, quantity, shown }));
+    }
+    all.sort_by_key(|(age, _)| Reverse(*age));
+    all.into_iter().take(UNCONFIRMED_MAX).map(|(_, pending)| pending).collect()
+}
 
 /// A channel as the response to an operation on it.
 pub(crate) fn shown(admin: &AdminApi, name: &str) -> Result<Json<ChannelDetails>, Problem> {

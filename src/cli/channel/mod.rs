@@ -455,6 +455,10 @@ fn status_rows(ChannelStatus { channel, failures, attention }: &ChannelStatus) -
         let [sku, reason, fix] = [&failure.sku, &failure.reason, &failure.cure].map(cell);
         rows.push(vec![format!("{sku}: {reason} ({fix})")]);
     }
+    for pending in &channel.unconfirmed {
+        let (sku, quantity, shown) = (cell(&pending.sku), pending.quantity, pending.shown);
+        rows.push(vec![format!("{sku}: the channel accepted {quantity}, and last showed {shown}")]);
+    }
     rows.extend(push::off_sale_rows(&channel.off_sale));
     rows
 }

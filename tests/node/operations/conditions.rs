@@ -144,6 +144,11 @@ async fn a_listing_that_is_accepted_and_never_shown_is_named() {
     run(&mut at(seller.node(), "stock count MUG 5")).ends(0, "");
     seller.list(&seller.listings()).await;
     seller.node().webhook(&orders::create(unique(), "MUG", 5)).await.unwrap();
+    until_true("the status names the listing", async || {
+        let status = run(&mut at(seller.node(), "channel status amazon"));
+        status.said.contains("MUG: the channel accepted 0, and last showed 5")
+    })
+    .await;
     // The listing is read at least once a minute.
     let timeout = LAG + Duration::from_secs(60) + testkit::PATIENCE;
     let item = testkit::within(timeout, async || {
