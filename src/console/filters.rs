@@ -163,6 +163,8 @@ pub(crate) fn fact(item: &AttentionItem, _: &dyn Values) -> askama::Result<Safe<
     if shown.parameters.contains_key("product") {
         shown.parameters.remove("listing");
     }
+    // The alert links to the tab Locations, which has the name in place of this id.
+    shown.parameters.remove("place");
     with_times(&shown.sentence(|number| grouped(number)))
 }
 

@@ -2,6 +2,8 @@
 
 use serde_json::json;
 
+use model::Named as _;
+use model::conditions::Code;
 use model::errors::{CodedError, decode, decode_each, worded, worded_each};
 use model::labels::labelled;
 use types::errors::{self, ErrorCode};
@@ -29,6 +31,19 @@ fn each_code_is_decoded_and_worded_without_commands() {
         assert!(words.starts_with("MUG: ") && words.ends_with(" (since today)"), "{text}: {words}");
         for technical in ["`", "_", "--", "stockraft ", " kit", " book"] {
             assert!(!words.contains(technical), "{words}");
+        }
+    }
+}
+
+// The console has no page or button with these names.
+#[test]
+fn no_alert_uses_the_terms_of_the_command_line() {
+    for &code in Code::ALL {
+        for text in [code.spec().text, code.spec().cure] {
+            for term in [" channel", " node", " ledger", " drift", " push", "shadow", "dead letter"]
+            {
+                assert!(!text.contains(term), "{text}");
+            }
         }
     }
 }

@@ -21,4 +21,11 @@ test("the question is answered for a shop, and changed for a listing", async () 
   await page.getByRole("cell", { name: "Intended", exact: true }).waitFor();
   await page.goto("stock/sku?sku=LAMP");
   await sees(page, "1 unit backordered");
+
+  await deliver(node, "product.changed", { listing: "9001", name: "Vase" });
+  await deliver(node, "product.changed", { listing: "9002" });
+  await page.goto("channels/link?channel=market");
+  await sees(page, /Unnamed listing no\. 9002 in the shop.*Vase It has no SKU/);
+  await page.goto("attention");
+  await sees(page, "unnamed listing no. 9002");
 });

@@ -33,6 +33,7 @@ test("Home, a shop's status and the banner follow an unlinked listing", async ()
   await inspect(page, "closed-shop");
   await follow("Manage");
   await page.locator("#closed-shops").waitFor();
+  await sees(page, /closed, \d problem/);
   await page.getByRole("button", { name: "Sell again" }).click();
   await page.locator("#closed-shops").waitFor({ state: "detached" });
 });

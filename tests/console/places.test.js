@@ -33,7 +33,9 @@ test("the locations and settings of a shop", async () => {
   await shop.shows({ "SIM-001": 8 });
 
   await page.goto("attention");
+  await sees(page, "has orders at a location that is closed or not mapped.");
   await page.getByRole("link", { name: "Map the location" }).click();
+  await sees(page, "Location 70003 has orders");
   await press(page, "Save");
   await sees(page, "Choose one of your locations");
   await page.getByLabel("Your location").selectOption("main");

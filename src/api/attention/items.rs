@@ -153,7 +153,8 @@ pub(crate) fn product(data: &Data, sku: &str) -> String {
 /// A listing for a sentence, by the channel's name and SKU. The id stands in only if it has neither.
 pub(crate) fn listing(entry: &CatalogueEntry) -> String {
     let name = entry.item.description.name.as_deref().filter(|name| !name.is_empty());
-    with_name(name, entry.text().or(name).unwrap_or_else(|| short_id(&entry.item.spec.id)))
+    let unnamed = || format!("unnamed listing no. {}", named(short_id(&entry.item.spec.id)));
+    entry.text().or(name).map_or_else(unnamed, |code| with_name(name, code))
 }
 
 /// The first names of a list.

@@ -71,7 +71,7 @@ codes! {
     // The cluster
     NodeRemoved = node_removed(): NoMajority, Critical, OpenSystem,
         "This server was removed from its cluster. Its numbers may be old, and it can record nothing.",
-        "Use another server. Empty the disk of this one, and let it join as a new node.";
+        "Use another server. Empty the disk of this one, and let it join as a new server.";
     NoCluster = no_cluster(): NoMajority, Critical, OpenSystem,
         "This server is in no cluster yet. Its numbers may be old, and it can record nothing.",
         "Bootstrap a cluster, or add it to one and check that the members reach its peer port.",
@@ -99,7 +99,7 @@ codes! {
         "Add a third server.";
     InboxStranded = inbox_stranded(server): Server, Error, OpenSystem,
         "{server} was removed, and holds webhooks that the cluster has not recorded.",
-        "Keep it running until it has handed them in. After a key rotation it cannot: polls find the orders, and channels \
+        "Keep it running until it has handed them in. After a key rotation it cannot: polls find the orders, and shops \
          without polls must send them again.";
     KeysExposed = keys_exposed(nodes): Setup, Warning, RotateKeys,
         "The cluster's keys and API tokens are still on the disk of a removed server: {nodes}.",
@@ -115,7 +115,7 @@ codes! {
         "Nobody has saved the recovery key. Without it, a backup cannot restore your shop connections and settings.",
         "Save it as an owner, and keep it apart from this server and the backups.";
     UpgradePending = upgrade_pending(): Setup, Warning, OpenSystem,
-        "Some members run an earlier release.",
+        "Some servers run an earlier release.",
         "Upgrade them.";
     TableForgets = table_forgets(table, limit, effect): Table, Warning, None,
         "The table {table} is nearly full. At {limit} entries it forgets the oldest. {effect}",
@@ -173,7 +173,7 @@ codes! {
         "Check its disk. Polls fetch the orders of that time.< Not polled so far: {unpolled}. Have these send them again.>";
     InboxSalvaged = inbox_salvaged(server, from, to, unpolled): Server, Warning, None,
         "{server} has replaced a damaged inbox, which held the webhooks between {from} and {to}.",
-        "Check its disk.< Compare the orders of that time at the channels that were not polled: {unpolled}.> Then dismiss this.";
+        "Check its disk.< Compare the orders of that time at the shops that were not polled: {unpolled}.> Then dismiss this.";
     DiskSlow = disk_slow(server): Server, Warning, None,
         "{server} has a slow disk.",
         "Stop other programs that write to it, or use a faster one.";
@@ -198,7 +198,7 @@ codes! {
         "{advice}";
     ConfigRefused = config_refused(server): Setup, Error, None,
         "{server} refused its config file.",
-        "Correct the file, and have the node reload it. It would not start with this one.";
+        "Correct the file, and have the server reload it. It would not start with this one.";
     ConfigWarning = config_warning(server): Setup, Warning, None,
         "{server} has a setting that is often a mistake.",
         "Change its config file, and have it reload. Dismiss this if the setting is intended.";
@@ -218,7 +218,7 @@ codes! {
         "{product} was short by {units:unit}<, for {orders}>.",
         "It is covered.";
     SalesUnlinked = sales_unlinked(channel, messages, sales): NotBooked, Critical, LinkListings,
-        "{channel} sold or moved products that have no SKU, so their units are still on sale: {sales}.",
+        "{channel} sold or moved products that are not linked, so their units are still on sale: {sales}.",
         "Link the listings. The waiting sales are then recorded automatically.";
     DeadLetters = dead_letters(channel, messages): NotBooked, Critical, Redrive,
         "{messages:message} of {channel} could not be recorded, so sales may be missing from the stock.",
@@ -305,7 +305,7 @@ codes! {
          up to date yourself.";
     LocationOutdated = location_outdated(location, shops): FeedFailing, Warning, ListLocations,
         "The quantities at {location} are too old, so they are no longer offered in {shops}.",
-        "Check the channel or the feed that reports them. If it is gone for good, stop selling from this location.";
+        "Check the shop or the feed that reports them. If it is gone for good, stop selling from this location.";
 
     // Calls to a channel
     ShopFailing = shop_failing(channel, fault, problem, advice): ShopDown, Critical, OpenChannel,
@@ -357,10 +357,10 @@ codes! {
         "Enter new credentials, unless the reason names another fix.";
     CredentialsExpire = credentials_expire(channel, day): ShopWarning, Warning, RenewCredentials,
         "At {channel}, a credential expires on {day}. From then on, no orders are read and no quantities are updated.",
-        "Get a new one, and enter it. For a channel in the config file, put it there with its expiry date.";
+        "Get a new one, and enter it. For a shop in the config file, put it there with its expiry date.";
     CredentialsExpired = credentials_expired(channel, day): ShopWarning, Warning, RenewCredentials,
         "At {channel}, a credential expired on {day}. Without it, no orders are read and no quantities are updated.",
-        "Get a new one, and enter it. For a channel in the config file, put it there with its expiry date.";
+        "Get a new one, and enter it. For a shop in the config file, put it there with its expiry date.";
     ApiVersionRetires = api_version_retires(channel, version, day): ShopWarning, Warning, OpenChannel,
         "{channel} uses version {version} of its service's API, which is retired on {day}. Calls may then fail.",
         "Upgrade stockraft. If the shop's connection has an “API version” under “More”, clear it or enter a later one.",
@@ -370,18 +370,18 @@ codes! {
         "Upgrade stockraft. If the shop's connection has an “API version” under “More”, clear it or enter a later one.",
         "The setting is `api.version`.";
     CredentialsLocked = credentials_locked(channel, server): ShopWarning, Error, RenewCredentials,
-        "{server} lacks the key of the credentials of {channel}. It receives, polls and pushes nothing for it.",
+        "{server} lacks the key of the credentials of {channel}. It cannot read or update that shop.",
         "Enter the credentials again, or import the cluster key.",
         "To import it, run `stockraft cluster import-key FILE`.";
     ConnectionOverridden = connection_overridden(channel, server): ShopWarning, Warning, None,
         "{server} also has {channel} in its config file, which overrides the connection.",
-        "Remove the channel from that file.";
+        "Remove the shop from that file.";
     ConnectionUnfinished = connection_unfinished(channel): Watching, Info, Connect,
         "The opening count of {channel} is not chosen yet.",
         "Finish connecting it.";
     AdapterUnused = adapter_unused(channel): ShopWarning, Info, UseAdapter,
         "The config file names an adapter for {channel}, and it is not called.",
-        "Switch on the channel's fetches and pushes.";
+        "Use it to read the shop's orders and update its quantities.";
     SubscriptionsMissing = subscriptions_missing(channel): ShopWarning, Warning, Connect,
         "Some webhooks of {channel} are not subscribed to, so sales may be found late.",
         "Check its connection.";
@@ -440,10 +440,10 @@ codes! {
         "{channel} is not updated, and keeps selling.",
         "Update it again. For a holiday, stop selling there as well.";
     Watching = watching(channel): Watching, Warning, GoLive,
-        "{channel} is only watched (shadow mode). It is not updated, and keeps selling.",
+        "{channel} is only watched. It is not updated, and keeps selling.",
         "See what would change, and go live.";
     Connecting = connecting(channel): Watching, Warning, Connect,
-        "{channel} is only watched (shadow mode). It is not updated, and keeps selling.",
+        "{channel} is only watched. It is not updated, and keeps selling.",
         "Finish connecting it.";
     ChannelClosed = channel_closed(channel, until, unlinked, refused): ShopWarning, Info, Reopen,
         "{channel} is closed< until {until}>: its listings go to 0, and its orders still count.< It keeps selling \
@@ -460,10 +460,10 @@ codes! {
         "{channel} should have stopped selling, but gets no quantities.",
         "Stop the sales in the shop.";
     PlaceUnknown = place_unknown(channel, place): ShopWarning, Warning, SetPlace,
-        "{channel} has orders at its location {place}, which is closed or has no location here.",
-        "Map this channel location to one of yours. Until then, its orders are recorded at the shop's default location.";
+        "{channel} has orders at a location that is closed or not mapped<: {place}>.",
+        "Map it to one of yours. Until then, its orders are recorded at the shop's default location.";
     PlaceAbandoned = place_abandoned(channel, place): ShopWarning, Warning, OpenChannel,
-        "{channel} no longer gets quantities at its former location {place}, which may keep selling the last ones.",
+        "{channel} no longer gets quantities at its former location< {place}>, which may keep selling the last ones.",
         "In the shop, set the quantities at that location to 0, or stop selling from it. Then dismiss this.";
     LocationLeft = location_left(channel, location, orders): ShopWarning, Info, None,
         "{channel} no longer sells from \"{location}\", which still has to ship {orders:open order} of it.", "";
@@ -518,7 +518,7 @@ codes! {
         "<{advice}. >Until it responds, new listings may be linked late.";
     CataloguePartial = catalogue_partial(channel): ShopWarning, Warning, OpenChannel,
         "A part of the catalogue of {channel} cannot be read, so its new listings are not linked. The rest was read.",
-        "It is tried again by itself. If this lasts, check that part in the shop, or leave it out of the channel's settings.";
+        "It is tried again by itself. If this lasts, check that part in the shop, or leave it out of the shop's connection.";
     CatalogueRowsUnreadable = catalogue_rows_unreadable(channel, rows): ShopWarning, Warning, OpenChannel,
         "{rows:row} in the catalogue of {channel} cannot be read, so their listings are not linked.",
         "Check these listings in the shop.";
@@ -533,10 +533,10 @@ codes! {
         "The orders of the other shops become delivery orders in {channel}, and the stock here follows it.", "";
     ErpWillReplace = erp_will_replace(channel, levels, products): Difference, Warning, ListDifferences,
         "After the upgrade, {levels:stock level} will change to the quantity in {channel}: {products}.",
-        "If the stock here is right, correct it in {channel}, or reject its drift.",
+        "If the stock here is right, correct it in {channel}, or reject the difference.",
         "`stockraft channel compare CHANNEL` shows each change.";
     ErpReplaced = erp_replaced(channel, levels): ShopWarning, Info, ListDrifts,
-        "{channel} has replaced the quantity of {levels:stock level}, or differs from it. The list of drifts has each.", "";
+        "{channel} has replaced the quantity of {levels:stock level}, or differs from it. The list of differences has each.", "";
     ErpLacksShipments = erp_lacks_shipments(channel): Difference, Warning, ListDifferences,
         "{channel} still has units that shops shipped more than a day ago. They stay deducted here.",
         "Record the shipments or count the products in {channel}. If its quantities are right, accept them.";
@@ -559,10 +559,10 @@ codes! {
         "Delivery orders in {channel} are late.",
         "They are tried again automatically. Check the load and the error log of its server.";
     DeliveriesWhilePushed = deliveries_while_pushed(channel): ShopWarning, Warning, StopPushes,
-        "No delivery orders are created in {channel} while quantities are pushed, because each shipment would count twice there.",
-        "Switch its pushes off.";
+        "No delivery orders are created in {channel} while it gets quantities, because each shipment would count twice there.",
+        "Stop sending it quantities.";
     DeliveriesInShadow = deliveries_in_shadow(channel): ShopWarning, Warning, GoLive,
-        "No delivery orders are created in {channel} while it is only watched (shadow mode).",
+        "No delivery orders are created in {channel} while it is only watched.",
         "Go live.";
     TillsUnreadable = tills_unreadable(channel): ShopWarning, Warning, OpenChannel,
         "The Point of Sale orders of {channel} cannot be read, so sold units stay on sale until the session closes.",

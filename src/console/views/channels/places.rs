@@ -38,6 +38,13 @@ impl PlacesPage<'_> {
         self.shop.definition.settings.get("location_id") == Some(&place.id)
     }
 
+    /// Marks the location that an alert is about. Only this page has the shop's name for it.
+    fn warning(&self, place: &PlaceListed) -> Option<&'static str> {
+        let mut items = self.shop.conditions.iter();
+        let item = items.find(|item| item.parameters.get("place") == Some(&place.id))?;
+        Some(if item.code == Code::PlaceUnknown { "has orders" } else { "no longer updated" })
+    }
+
     fn sources(&self, place: &PlaceListed) -> Option<String> {
         if self.is_default(place) && self.shop.erp.is_none() {
             return Some(self.shop.definition.sources().join(" + "));
@@ -76,11 +83,10 @@ pub(super) async fn page(visit: &Visit) -> Outcome {
     reply::page("Locations", &PlacesPage { visit, shop, places, failure, is_in_file, locations })
 }
 
-/// The locations that are active, mapped or named by an order. An ERP's shelves count with their parent.
+/// The locations that are active, mapped or named by an alert. An ERP's shelves count with their parent.
 fn rows(shop: &ChannelDetails, mut places: Vec<PlaceListed>) -> Vec<PlaceListed> {
-    let unknown = shop.conditions.iter().filter(|item| item.code == Code::PlaceUnknown);
-    let mut used: BTreeSet<&String> =
-        unknown.filter_map(|item| item.parameters.get("place")).chain(shop.places.keys()).collect();
+    let alerted = shop.conditions.iter().filter_map(|item| item.parameters.get("place"));
+    let mut used: BTreeSet<&String> = alerted.chain(shop.places.keys()).collect();
     let names: BTreeSet<String> = places.iter().map(|place| place.name.clone()).collect();
     places.retain(|place| {
         let is_shelf = shop.erp.is_some()

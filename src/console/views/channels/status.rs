@@ -106,7 +106,8 @@ fn sync_problem(shop: &ChannelDetails) -> Option<(&'static str, String)> {
 fn working_status(shop: &ChannelDetails, alerts: usize) -> (&'static str, String) {
     let pending = shop.backlog + shop.in_flight;
     if alerts > 0 {
-        ("warn", counted(alerts, "problem"))
+        let closed = if shop.closed.is_some() { "closed, " } else { "" };
+        ("warn", format!("{closed}{}", counted(alerts, "problem")))
     } else if !shop.definition.pushes {
         let label = if gets_orders(shop) { "gets delivery orders" } else { "read-only" };
         ("", label.into())
