@@ -129,14 +129,12 @@ impl SaleDelay {
     #[must_use]
     pub fn text(&self) -> String {
         let found: String = match self.poll_every_ms {
-            _ if self.notified => "The channel reports its orders within seconds.".into(),
+            _ if self.notified => "The shop reports its orders within seconds.".into(),
             Some(ms) => format!(
-                "A poll every {} s finds the sales, and other channels may sell the same units for that long.",
+                "A poll every {} s finds the sales, and other shops may sell the same units for that long.",
                 ms.div_ceil(1_000)
             ),
-            None => {
-                "Polls are off, so only the sales that the channel reports are recorded.".into()
-            }
+            None => "Polls are off, so only the sales that the shop reports are recorded.".into(),
         };
         let lag = self.service_lag.as_ref().and_then(OpenEnum::known).map(|lag| match lag {
             ServiceLag::Minutes => "The service itself can list an order minutes late.",
@@ -144,7 +142,7 @@ impl SaleDelay {
             ServiceLag::LateWebhooks => "Its webhooks are often late.",
         });
         let low = self.reads_low_stock.then_some(
-            "While the channel is live, listings with up to three units are read about once a minute, if the rate limit allows.",
+            "While the shop is live, listings with up to three units are read about once a minute, if the rate limit allows.",
         );
         let fix = self.shortened_by.as_ref().and_then(OpenEnum::known).map(|fix| match fix {
             DelayFix::AddWebhooks => "To get orders sooner, set up webhooks with a public address.",

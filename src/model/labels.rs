@@ -5,7 +5,7 @@
 
 /// The labels of fields that are the same wherever they appear.
 const LABELS: [(&str, &str); 17] = [
-    ("api.location_id", "Channel location ID"),
+    ("api.location_id", "Shop location ID"),
     ("api.refresh_token", "Refresh token"),
     ("api.ru_name", "RuName"),
     ("api.seller_id", "Merchant token"),

@@ -82,7 +82,7 @@ pub(crate) fn full_id(state: &state::State, channel: &str, kind: &str, id: &str)
 
 fn reason(entry: &CatalogueEntry, has_suggestions: bool) -> String {
     let LinkState::Open(reason) = &entry.link else {
-        return "its link was undone, so it is not updated and may show 0: link it, or unlink it"
+        return "its link was undone, so it is not updated and may show 0: link it, or ignore (unlink) it"
             .into();
     };
     match reason {
@@ -93,7 +93,7 @@ fn reason(entry: &CatalogueEntry, has_suggestions: bool) -> String {
         Hindrance::Unreviewed => {
             "its SKU is unknown; its barcode is tried once the catalogue is read"
         }
-        Hindrance::Manual => "listings of this channel are linked by hand",
+        Hindrance::Manual => "listings of this shop are linked by hand",
         Hindrance::NoMatch if has_suggestions => {
             "its SKU is spelt differently: link it if the suggestion is right"
         }
@@ -102,13 +102,13 @@ fn reason(entry: &CatalogueEntry, has_suggestions: bool) -> String {
         }
         Hindrance::SharedSku => "other listings have its SKU: link them if they are the same goods, or give each its own",
         Hindrance::OtherSku => {
-            "its SKU there is another than the one it sells: link it to the right one"
+            "its SKU in the shop differs from the linked one: link it to the right one"
         }
-        Hindrance::Successor => "it replaces a listing that was unlinked: link it, or unlink it",
+        Hindrance::Successor => "it replaces a listing that was unlinked: link it, or ignore (unlink) it",
         Hindrance::SharedBarcode => "its barcode is not unique: correct it, or link it",
         Hindrance::Parent => "it sells the stock of its product, which is not linked",
         Hindrance::Untracked => {
-            "the channel keeps no quantity of it: switch that on there, or unlink it"
+            "the shop does not track its stock: switch that on there, or ignore (unlink) it"
         }
         Hindrance::Refused(reason) => reason,
     }

@@ -52,7 +52,7 @@ pub(crate) fn cause(level: &Level, compared: &Comparison) -> String {
     if let Some(followed) = compared.followed {
         if followed.kept != 0 {
             return format!(
-                "the ERP's quantity was rejected, so the stock here stays {:+} from it: to end that, accept the drift or count there",
+                "the ERP's quantity was rejected, so the stock here differs by {:+}: to end that, accept the difference or count there",
                 followed.kept.floor()
             );
         } else if compared.others.is_empty() {
@@ -62,7 +62,7 @@ pub(crate) fn cause(level: &Level, compared: &Comparison) -> String {
     match level.difference_cause() {
         DifferenceCause::Uncounted => errors::never_counted(channel),
         DifferenceCause::OnlyInLedger(units) => format!(
-            "the ERP lacks movements of other channels or of the ledger, {units:+} in all: record them there, or count there"
+            "the ERP lacks movements made in shops or here, {units:+} in all: record them there, or count there"
         ),
         DifferenceCause::Unknown if compared.on_hand > level.on_hand => {
             "the ERP has more units, and no recorded movement explains them: count there. If it has an open delivery \
@@ -70,7 +70,7 @@ pub(crate) fn cause(level: &Level, compared: &Comparison) -> String {
                 .into()
         }
         DifferenceCause::Unknown => {
-            "the ERP has fewer units, and no recorded movement explains that: count there. First check for a dead letter, \
+            "the ERP has fewer units, and no recorded movement explains that: count there. First check for an unrecorded message, \
              a return that only a shop has restocked, and a marked copy without a known original"
                 .into()
         }
@@ -81,7 +81,7 @@ pub(crate) fn cause(level: &Level, compared: &Comparison) -> String {
 pub(super) fn drift_cause(level: &Level, compared: &Comparison, units: i64) -> String {
     if compared.followed.is_some() && !compared.is_listed {
         format!(
-            "the ERP's quantity has changed the stock here by {units:+}: to take that back, reject the drift"
+            "the ERP's quantity has changed the stock here by {units:+}: to take that back, reject the difference"
         )
     } else {
         cause(level, compared)
@@ -309,7 +309,7 @@ pub(crate) async fn taken(
     };
     tokio::time::timeout(TAKEN_WITHIN, taken).await.ok().flatten().ok_or_else(|| {
         Problem::unavailable(format!(
-            "the drift is accepted, and the ledger takes the quantity of {channel} once that is read again"
+            "the difference is accepted, and the stock here takes the quantity of {channel} once that is read again"
         ))
     })
 }

@@ -68,11 +68,12 @@ async fn fetch_places(
 ) -> Result<Vec<PlaceListed>, Problem> {
     let newest = super::erp::config(admin, name);
     let (running, configured) = (admin.config.channel(name), newest.as_ref());
-    let source = running.or(configured).and_then(config::ChannelConfig::source).ok_or_else(|| {
-        let reason =
-            "this server has no API credentials for the channel, so it cannot list its locations";
-        Problem::conflict("no_api", reason.into())
-    })?;
+    let source =
+        running.or(configured).and_then(config::ChannelConfig::source).ok_or_else(|| {
+            let reason =
+                "this server has no API credentials for the shop, so it cannot list its locations";
+            Problem::conflict("no_api", reason.into())
+        })?;
     let places = source.places().await.map_err(|error| {
         Problem::conflict("channel", format!("{name:?} does not list its locations: {error}"))
     })?;

@@ -41,7 +41,7 @@ pub(crate) fn last_error(name: &str, feed: &StockFeed) -> Option<String> {
         |open: &FeedAttempts| open.count >= ATTEMPTS_MAX && open.began + ATTEMPT_MS_MAX < now_ms();
     let given_up = feed.attempts.filter(is_given_up).map(|FeedAttempts { count, .. }| {
         format!(
-            "a node stopped {count} times while it read the file, perhaps for lack of memory. Check the file's size, \
+            "a server stopped {count} times while it read the file, perhaps for lack of memory. Check the file's size, \
              then fetch or upload the file of {name} again"
         )
     });

@@ -39,7 +39,7 @@ pub(super) async fn open(
                 admin.vault.exchange_keys().await;
             }
             admin.vault.open_feed_url(feed, url).ok_or_else(|| {
-                "no node has the key of its URL. Import the cluster key, or set the URL again"
+                "no server has the key of its URL. Import the cluster key, or set the URL again"
                     .into()
             })
         }

@@ -255,7 +255,7 @@ impl Import {
         let new = plan
             .new_locations
             .first()
-            .map(|new| format!("the location {:?} is new, and no channel sells from it", new.name));
+            .map(|new| format!("the location {:?} is new, and no shop sells from it", new.name));
         preview.large.extend(new.into_iter().chain(again.filter(|_| tally.imported > 0)));
         response.lines =
             receipt::recorded_lines(rehearsal.data(), &before, &receipt(rehearsal.data()));

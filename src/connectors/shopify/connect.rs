@@ -25,7 +25,7 @@ pub(crate) const GUIDE: KindGuide = KindGuide {
         "Copy the client id and the client secret from the app's Settings.",
         "For an app of another organisation, such as an agency's: choose custom distribution to this store, and add a redirect URL \
          to its version. Any https address of yours will do. Give that URL too, and the store's owner is asked for consent.",
-        "Such an app also needs the public IP addresses of all nodes in its IP allowlist, under Settings in the Dev Dashboard. \
+        "Such an app also needs the public IP addresses of all servers in its IP allowlist, under Settings in the Dev Dashboard. \
          In the Partner Dashboard, choose Allow bulk queries under its API access requests.",
         "An app from before 2026 has an access token instead. Give that, and its API secret key as the client secret.",
     ],

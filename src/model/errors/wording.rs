@@ -31,7 +31,7 @@ pub(super) const fn template(code: ErrorCode) -> &'static str {
         ErrorCode::EventTooLarge => "Too large: the event has more data than can be recorded at once",
         ErrorCode::MovementTooOld => "Too old: the movement may have been forgotten already",
         ErrorCode::MovementBeforeChannel =>
-            "Too old: it moved before its channel was known, and every count since has it; if its time is wrong, record it by \
+            "Too old: it moved before its shop was known, and every count since has it; if its time is wrong, record it by \
              hand",
         ErrorCode::OrderTooOld => "Too old: the order may have been forgotten already",
         ErrorCode::OrderConflict =>
@@ -48,13 +48,13 @@ pub(super) const fn template(code: ErrorCode) -> &'static str {
         ErrorCode::AlreadyConnected =>
             "this shop is connected already as {channel}, and each of its sales would count twice",
         ErrorCode::NotConnected => "{channel} is not connected",
-        ErrorCode::NotInConfig => "this server's config file has no channel {channel}",
+        ErrorCode::NotInConfig => "this server's config file has no shop {channel}",
         ErrorCode::OnlyInConfig =>
-            "{channel} is in the server's config file and not in the cluster, so its sales are not recorded",
-        ErrorCode::CloseInShadowMode => "it is in shadow mode, so it would go on selling",
+            "{channel} is in the server's config file and is not added yet, so its sales are not recorded",
+        ErrorCode::CloseInShadowMode => "it is only watched, so it would go on selling",
         ErrorCode::ChannelClosed => "closed until you reopen it",
         ErrorCode::OpeningCountMissing => "choose the opening count first",
-        ErrorCode::NeverCounted => "the ledger never counted it: count it, or accept the ERP's quantity",
+        ErrorCode::NeverCounted => "it was never counted here: count it, or accept the ERP's quantity",
         ErrorCode::PrivateAddress =>
             "this is an address of a private network; use a public address, or ask an operator to allow this one",
         ErrorCode::ProductTypeMissing =>
@@ -73,8 +73,8 @@ pub(super) const fn template(code: ErrorCode) -> &'static str {
             "map the SKU to a product that exists. In a listings file, a variation also needs its “Parent ID”",
         ErrorCode::ParentIdInvalid => "“Parent ID” in a listings file must be a number: the parent product's id",
         ErrorCode::CredentialsKeyMissing =>
-            "this server lacks the key of its credentials, and no member that responds has it. Nothing is received, polled or \
-             pushed here. Enter the credentials again, or import the cluster key",
+            "this server lacks the key of its credentials, and no server that responds has it. It cannot read or \
+             update the shop. Enter the credentials again, or import the cluster key",
         ErrorCode::RestoredCopy =>
             "this cluster is a restored copy, and changes nothing outside until an operator activates it",
         ErrorCode::CaExpiring => "Rotate the cluster's keys, or replace the CA as the page on TLS says.",

@@ -353,7 +353,7 @@ async fn an_erp_that_is_listened_to_is_compared_and_its_counts_set_the_ledger() 
 
     book(node, "sold", "sale", 5).await;
     book(node, "shipped", "fulfilment", 5).await;
-    assert!(channel(&["compare", "erp"]).await.unwrap().contains("of the ledger, -5 in all"));
+    assert!(channel(&["compare", "erp"]).await.unwrap().contains("in shops or here, -5 in all"));
     count(&sender, 14.0).await;
     until_true("the count is taken", async || on_hand().await == Some(14)).await;
 

@@ -39,7 +39,7 @@ async fn only_a_rejection_outlasts_the_next_reading() {
     assert!(text.contains("1 stock level will change"), "{text}");
     follows_with(node, 34).await;
     let text = say(node, "channel compare erp").await.unwrap();
-    assert!(text.contains("overruled") && text.contains("accept the drift"), "{text}");
+    assert!(text.contains("overruled") && text.contains("accept the difference"), "{text}");
     say(node, "drift accept --channel erp --yes").await.unwrap();
     follows_with(node, 30).await;
 

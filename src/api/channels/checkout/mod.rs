@@ -88,7 +88,7 @@ pub(crate) async fn pair(
     let wrong = |reason: &str| Problem::unprocessable("rejected", reason);
     if checkout_details(&admin, &name)?.status == ProtectionStatus::Unsupported {
         return Err(wrong(
-            "the checkouts of this kind of channel cannot be refused: give it safety stock, or split the stock",
+            "the checkouts of this kind of shop cannot be refused: give it safety stock, or split the stock",
         ));
     }
     let channel = admin.config.channel(&name);
@@ -98,14 +98,14 @@ pub(crate) async fn pair(
     };
     let no_secret = || {
         wrong(
-            "this node has no shared secret of the channel: add one to its secrets in the config file",
+            "this server has no shared secret of the shop: add one to its secrets in the config file",
         )
     };
     let channel = channel.filter(|channel| secret(channel).is_some()).ok_or_else(no_secret)?;
     let urls = checkout::urls(&admin.config, admin.read().state().data(), channel);
     if urls.is_empty() {
         return Err(wrong(
-            "no public address is known: set the channel's webhook_url, or listen.public_urls",
+            "no public address is known: set the shop's webhook_url, or listen.public_urls",
         ));
     }
     if !admin.read().state().before_0_5() {

@@ -184,7 +184,7 @@ async fn examine(
     });
     let examined = measured(meter, interactive(outside_budget(examined)));
     tokio::time::timeout(CHECKS_TIMEOUT, examined).await.map_err(|_| {
-        settings::wrong("the channel responds too slowly for its checks: try again later")
+        settings::wrong("the shop responds too slowly for its checks: try again later")
     })?
 }
 
@@ -239,7 +239,7 @@ fn check_policies(admin: &AdminApi, name: &str) -> Option<CheckResult> {
     let sku = &replica.state().data().policies.iter().find(lacks)?.sku;
     Some(CheckResult {
         what: format!(
-            "the policy for {sku:?} has buffers, bounds or weights for other channels, and none for this one"
+            "the rule for {sku:?} has safety stock, limits or shares for other shops, and none for this one"
         ),
         what_codes: Vec::new(),
         cure: Some(format!("Check whether {name} needs its own")),

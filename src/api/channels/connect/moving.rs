@@ -92,7 +92,7 @@ pub(super) async fn check(
         );
     } else {
         exam.warn(
-            format!("this counts as a different shop than {from}, and starts in shadow mode"),
+            format!("this counts as a different shop than {from}, and is only watched at first"),
             "Check its links before you go live",
         );
     }

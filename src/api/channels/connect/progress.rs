@@ -148,7 +148,7 @@ fn steps(
     } else if reached > Stage::Orders {
         "the open orders are taken over".into()
     } else {
-        format!("being read; the ledger has {}", data.orders.entries().len())
+        format!("being read; {} recorded in all shops", data.orders.entries().len())
     };
     let quantities = match (reached, state.failures().count(name)) {
         (Stage::Catalogue | Stage::Orders | Stage::Readings, _) => {
@@ -186,7 +186,7 @@ fn steps(
 
 const fn live_detail(channel: &Channel) -> &'static str {
     match (channel.definition.shadow, channel.definition.pushes) {
-        (true, _) => "in shadow mode, so nothing is sent to it",
+        (true, _) => "only watched, so nothing is sent to it",
         (false, true) => "its quantities are updated",
         (false, false) if channel.definition.fetches => "it is read, and gets no quantities",
         (false, false) => "its events are recorded",
@@ -221,7 +221,7 @@ fn webhooks(
             (true, counted(check.working, "subscription"))
         }
         (_, Some(check)) if check.version == connection.version => {
-            (true, "the channel sends them by its own settings".into())
+            (true, "the shop sends them by its own settings".into())
         }
         (Some(config), _) if config.webhook_url.is_none() && config.sqs.is_none() => {
             (true, "they come through SNS".into())

@@ -91,6 +91,6 @@ pub(super) fn check(data: &Data, channel: &str, records: &[PolledRecord]) -> Opt
 /// A warning if one of the channel's events is a dead letter.
 pub(super) fn dead_letter(data: &Data, channel: &str) -> Option<StepResult> {
     let (_, letter) = data.dead.entries().iter().find(|(_, letter)| letter.channel == channel)?;
-    let cause = format!("an event is a dead letter: {}", letter.reason);
-    Some(StepResult::warning(cause, "See the dead letters"))
+    let cause = format!("an event could not be recorded: {}", letter.reason);
+    Some(StepResult::warning(cause, "See the messages that could not be recorded"))
 }

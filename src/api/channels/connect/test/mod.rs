@@ -87,7 +87,10 @@ pub(super) async fn begin(
     let config =
         in_file.or_else(|| admin.vault.channel(&name).ok()).filter(|channel| channel.api.is_some());
     let config = config.ok_or_else(|| {
-        Problem::conflict("no_api", format!("this node has no credentials for the API of {name:?}"))
+        Problem::conflict(
+            "no_api",
+            format!("this server has no credentials for the API of {name:?}"),
+        )
     })?;
     let (channel, wanted) = (name.clone(), sku.clone());
     let listing = admin

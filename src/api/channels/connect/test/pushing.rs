@@ -72,7 +72,7 @@ impl TestRun {
         let items = crate::attention::of_channel(&self.admin, replica.state(), &self.channel.name);
         let item =
             items.into_iter().find(|item| item.severity != Severity::Info && item.reason.is_some());
-        let late = format!("no push was confirmed within {} s", PUSH_WAIT.as_secs());
+        let late = format!("no update was confirmed within {} s", PUSH_WAIT.as_secs());
         item.and_then(|item| item.reason)
             .map_or_else(|| late.clone(), |reason| format!("{late}: {reason}"))
     }
@@ -184,7 +184,8 @@ impl TestRun {
                         "Connect {name} again, which renews its subscriptions. Delete webhooks that were made by hand"
                     )
                 } else {
-                    "Put the secret of the shop's webhooks into the channel's secrets in the config file".into()
+                    "Put the secret of the shop's webhooks into its secrets in the config file"
+                        .into()
                 },
             ),
             None => StepResult::failed(
@@ -192,14 +193,14 @@ impl TestRun {
                 format!(
                     "Check that the shop can reach {}, that it sends webhooks for quantities with the channel's secret, \
                      and that its own queue of webhooks runs",
-                    channel.webhook_url.as_deref().unwrap_or("the public address of the nodes")
+                    channel.webhook_url.as_deref().unwrap_or("the public address of stockraft")
                 ),
             ),
         }
     }
 
     pub(super) async fn restore(&self, address: &OfferAddress) -> StepResult {
-        let fix = "The listing is restored by itself as soon as pushes work again";
+        let fix = "The listing is restored by itself as soon as updates work again";
         let restored = match self.propose(address, TestStep::Restore).await {
             Ok(()) => self.pushed(address).await,
             Err(reason) => Err(reason),

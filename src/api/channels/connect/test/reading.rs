@@ -86,7 +86,7 @@ impl TestRun {
             |reason| {
                 StepResult::warning(
                     format!("a record cannot be read: {reason}"),
-                    "See the dead letters",
+                    "See the messages that could not be recorded",
                 )
             },
         )
@@ -102,8 +102,7 @@ impl TestRun {
                 return StepResult::skipped("the listing cannot be fetched alone");
             }
             Ok(LookupResult::Deleted) => {
-                let cause = format!("the listing {:?} was deleted in the shop", address.listing);
-                return StepResult::failed(cause, RELINK);
+                return StepResult::failed("the listing was deleted in the shop", RELINK);
             }
             Err(error) => return self.failure(&error),
         };
@@ -117,7 +116,7 @@ impl TestRun {
                 "the shop does not track the stock of this listing",
                 "Switch on its stock tracking in the shop",
             ),
-            _ => StepResult::passed(format!("the shop has the listing {:?}", address.listing)),
+            _ => StepResult::passed("the shop has the listing"),
         }
     }
 

@@ -101,7 +101,7 @@ impl TestRun {
         self.step(TestStage::Orders, self.read_orders()).await;
         let Some(place) = &self.place else {
             let none =
-                StepResult::failed("the channel has no linked listing", "Link one, and test again");
+                StepResult::failed("the shop has no linked listing", "Link one, and test again");
             self.step(TestStage::Read, async { none }).await;
             return None;
         };
