@@ -343,7 +343,9 @@ fn print(
     response: &Imported,
 ) -> Result<(), CommandError> {
     let Imported { rows, bad, imported, repeated, refused, .. } = *response;
+    let has_details = response.preview.as_ref().is_some_and(|preview| !preview.fields.is_empty());
     let what = match response.kind.known() {
+        Some(ChangeType::Levels) if has_details => "levels and product details",
         Some(ChangeType::Receipt) => "lines",
         Some(ChangeType::Skus) => "SKUs",
         _ => response.kind.name(),

@@ -105,6 +105,10 @@ async fn a_cost_file_renames_no_variant() {
         );
     }
     done(node, &["stock", "receive", "SUM", "1"]);
+    let file = node.dir.join("both.csv");
+    fs::write(&file, "sku,location,on_hand,cost\nL,main,6,7\n").unwrap();
+    let said = run(node, &["stock", "import", file.to_str().unwrap(), "--details", "--yes"]).out;
+    assert!(said.contains("2 levels and product details imported"), "{said}");
     upload(node, PATH, "SKU,Cost\nSUM,2\n").await;
     assert_eq!(product(node, "SUM").await[1], "2.00");
     upload(node, &format!("{PATH}?columns=name%3DTitle"), "SKU,Title,Cost\nS,Tee,3\n").await;
