@@ -196,9 +196,7 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
         Action::OpenChannel | Action::Reopen => vec![shop],
         Action::Connect => vec![link("Open the connection", "channels/connect", &[channel]), shop],
         Action::ListDeliveries => vec![link("See them", "attention", &[("kind", "erp_delivery")])],
-        Action::OpenTopic => {
-            vec![link("See the messages", "system/topic", &[("topic", item.parameters.get("topic").map_or("", String::as_str))])]
-        }
+        Action::OpenTopic => vec![link("See the messages", "system/topic", &[("topic", item.parameters.get("topic").map_or("", String::as_str))])],
         Action::RotateKeys | Action::ShowRotation => vec![link("Open Keys and members", "system/members", &[])],
         Action::SaveRecoveryKey => vec![link("Save the recovery key", "settings", &[])],
         Action::OpenSystem => vec![link("Open System", "system", &[])],

@@ -183,7 +183,7 @@ async fn a_restore_in_shadow_sends_nothing_until_a_person_says_so() {
         .await;
         let explained = seller.run(&["stock", "explain", "woo", SKU]);
         assert!(
-            explained.contains("shows 600 instead of 100: the channel is in shadow"),
+            explained.contains("shows 600 instead of 100: the shop is only watched"),
             "{explained}"
         );
         assert_eq!(seller.told(), told);

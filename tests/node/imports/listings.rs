@@ -468,7 +468,7 @@ async fn explained(node: &Node) {
     let version = &node.get("/v1/policies").await["version"];
     assert_eq!(&explained["policy"]["version"], version);
     assert_eq!(explained["movements"][0]["quantity"], 100);
-    assert!(explained["not_raised"].as_str().unwrap().contains("no node pushes"), "{explained}");
+    assert!(explained["not_raised"].as_str().unwrap().contains("no server updates"), "{explained}");
     for (path, status) in [("apart/CUP", 404), ("nowhere/MUG", 404)] {
         assert_eq!(send(node, "GET", &format!("/v1/explain/{path}"), &json!(null)).await.0, status);
     }
@@ -481,7 +481,7 @@ async fn explained(node: &Node) {
     };
     let told = run(&["stock", "explain", "apart", "MUG"]);
     assert!(
-        told.contains("no node pushes to it yet") && told.contains("10% of the share"),
+        told.contains("no server updates it yet") && told.contains("10% of the share"),
         "{told}"
     );
     let told = run(&["plan", "--sku", "MUG", "--lag", "15m"]);

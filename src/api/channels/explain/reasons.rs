@@ -14,7 +14,7 @@ use model::off_sale::OffSaleUnits;
 
 const DUE: &str = "it is due, and waits for its turn";
 pub(super) const UNSHIPPED: &str =
-    "the channel may put the units of its open orders back on sale when they ship";
+    "the shop may put the units of its open orders back on sale when they ship";
 
 impl ExplainPath<'_> {
     /// The units of the listing's stock that are off sale.
@@ -52,7 +52,7 @@ impl ExplainPath<'_> {
         let since = since.map(|since| format!(" since {since}")).unwrap_or_default();
         (!found.is_empty()).then(|| {
             format!(
-                "units are gone from a channel, and their orders are awaited{since}: {}",
+                "units are gone from a shop, and their orders are awaited{since}: {}",
                 found.join(", ")
             )
         })
@@ -97,12 +97,12 @@ impl ExplainPath<'_> {
         }
         if listing.discrepancy.is_uncounted() && listing.discrepancy.uncounted_units().is_none() {
             return Some(format!(
-                "the channel showed {shown} when it was first read, and the ledger never counted this SKU: import a \
-                 level, record an adjustment, or accept the channel's quantity in the attention list"
+                "the shop showed {shown} when it was first read, and this SKU was never counted: import a \
+                 level, record an adjustment, or accept the shop's quantity in the attention list"
             ));
         }
         if allocation.room == RaiseLimit::Disputed {
-            return Some("it had another quantity than the ledger before pushes began, and keeps it: decide on the \
+            return Some("it had another quantity than the stock here before updates began, and keeps it: decide on the \
                  difference in the attention list".into());
         }
         if allocation.uncapped <= shown {
@@ -127,7 +127,7 @@ impl ExplainPath<'_> {
             let push = listing.range.unanswered().filter(|push| push.max > allocation.desired)?;
             let (max, until) = (push.max, rfc3339(push.until));
             return Some(format!(
-                "a push had no response, so it may show up to {max} until {until}"
+                "an update had no response, so it may show up to {max} until {until}"
             ));
         }
         let reason = self.not_pushed().unwrap_or_else(|| DUE.into());
@@ -152,20 +152,20 @@ impl ExplainPath<'_> {
         let channel = data.channels.get(*channel)?;
         if let Some(error) = &listing.push.error() {
             return Some(format!(
-                "the channel refused the last call: {error}. Fix that, and try the push again"
+                "the shop refused the last call: {error}. Fix that, and try again"
             ));
         }
         if !channel.definition.pushes {
-            return Some("nothing is pushed to this channel".into());
+            return Some("this shop gets no quantities".into());
         }
         if channel.definition.shadow {
             let desired = allocation.desired;
-            return Some(format!("the channel is in shadow: going live would set it to {desired}"));
+            return Some(format!("the shop is only watched: going live would set it to {desired}"));
         }
         if let Some(paused) = channel.paused.as_ref()
             && channel.is_paused(data.now)
         {
-            return Some(format!("the channel is paused: {}", paused.reason));
+            return Some(format!("the shop is paused: {}", paused.reason));
         }
         if !channel
             .has_calls_for(listing.push.stale().map_or(Class::Sale, |stale| stale.class), data.now)
@@ -181,7 +181,7 @@ impl ExplainPath<'_> {
             ));
         }
         if channel.owner.is_none() {
-            return Some("no node pushes to it yet".into());
+            return Some("no server updates it yet".into());
         }
         if let Some(reason) = self.call_error {
             return Some(format!("its quantity cannot be set or read: {reason}"));
@@ -193,11 +193,11 @@ impl ExplainPath<'_> {
             return Some("what it shows is not certain; it is read back first".into());
         }
         if let Some(push) = listing.push.in_flight() {
-            return Some(format!("a push of {} has no response yet", push.quantity));
+            return Some(format!("an update of {} has no response yet", push.quantity));
         }
         listing.paused_for(allocation.desired).map(|until| {
             format!(
-                "another program writes its number again after each push; the next one is at {}. Switch off the stock \
+                "another program writes its number again after each update; the next one is at {}. Switch off the stock \
                  sync of other apps there",
                 rfc3339(until)
             )
@@ -229,7 +229,7 @@ impl ExplainPath<'_> {
             }
             RaiseLimit::To(room) if data.awaits_lost_push(listing, room) => {
                 let until = rfc3339(listing.range.unanswered().map_or(data.now, |push| push.until));
-                format!("a push or feed had no response, and may still be applied until {until}")
+                format!("an update or feed had no response, and may still be applied until {until}")
             }
             RaiseLimit::OrdersUnread => "it is not raised until its orders can be read".into(),
             RaiseLimit::Restored => awaited(data).unwrap_or_default(),
