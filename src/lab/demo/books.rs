@@ -5,7 +5,7 @@ use testkit::ledger::{Booked, OrderLine, by_order_line, movements};
 
 use super::shops::DemoShops;
 use super::visitor::is_by_visitor;
-use super::{SKUS, sku};
+use super::{numbers, sku};
 
 /// The differences between a ledger and the channels, as texts.
 #[derive(Default)]
@@ -39,7 +39,7 @@ impl OwedAndGone {
 
 /// Compares a node's ledger with the channels. Polls find every lost webhook, so in the end no difference is left.
 pub(super) async fn compare(node: &Node, shops: &DemoShops) -> Result<Differences, String> {
-    let mut movements = movements(node, (0..=SKUS).map(sku)).await?;
+    let mut movements = movements(node, numbers(shops.products).map(sku)).await?;
     movements.retain(|movement| !is_by_visitor(movement));
     let mut booked = by_order_line(&movements, |channel| shops.is_by_sku(channel))?;
     let mut differences = Differences::default();

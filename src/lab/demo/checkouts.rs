@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use base::clock::machine_ms;
-use marketplace::ShopKind;
+use marketplace::{ShopKind, SimulatedShop};
 use serde_json::{Value, json};
 use testkit::checkout::{PairedCheckout, hold};
 use tokio::time::Instant;
@@ -13,7 +13,12 @@ use super::nodes::Nodes;
 use super::shops::DemoShops;
 
 /// The time between two status requests. A checkout without them stops counting as protected.
-const STATUS_EVERY: Duration = Duration::from_secs(30);
+const STATUS_EVERY: Duration = Duration::from_secs(5);
+
+/// The two shops of a race, if the demo has both.
+pub(super) fn racers(shops: &DemoShops) -> Option<[&SimulatedShop; 2]> {
+    Some([shops.of_kind(ShopKind::WooCommerce)?, shops.of_kind(ShopKind::Generic)?])
+}
 
 /// The checkouts. They are paired for the first race.
 #[derive(Default)]
@@ -42,9 +47,7 @@ impl Checkouts {
         nodes: &Nodes,
         shops: &DemoShops,
     ) -> Result<String, String> {
-        let [Some(first), Some(second)] =
-            [ShopKind::WooCommerce, ShopKind::Generic].map(|kind| shops.of_kind(kind))
-        else {
+        let Some([first, second]) = racers(shops) else {
             let seller = shops.kinds().into_iter().find(|(shop, _)| shops.sell_one(shop, SIGNED));
             let (seller, _) = seller.ok_or("no shop sells the last unit")?;
             return Ok(format!(

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::DemoOptions;
 use super::nodes::Nodes;
 use super::offers::Offers;
 use super::page::Action;
 use super::shops::DemoShops;
 use super::signed::SignedShirt;
 use super::story::Story;
-use super::{DemoOptions, goods};
 
 /// The time from the first orders until the leader is killed, if the demo has no end.
 const KILL_AFTER: Duration = Duration::from_secs(20);
@@ -19,12 +19,15 @@ const BACK_AFTER: Duration = Duration::from_secs(3);
 const VISITOR_BACK_AFTER: Duration = Duration::from_secs(10);
 /// The longest time for which customers wait until all listings have stock.
 const STOCKED_WITHIN: Duration = Duration::from_secs(60);
+/// The longest time for which customers wait for the audit. Their orders would make it read listings again.
+const AUDITED_WITHIN: Duration = Duration::from_secs(5);
 
 /// The steps of the script, in order.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Step {
     Race,
     Receive,
+    Audit,
     Open,
     Edit,
     Kill,
@@ -36,16 +39,25 @@ pub(super) struct Drama<'a> {
     options: &'a DemoOptions,
     shops: &'a DemoShops,
     next: Step,
-    /// The time of the first orders. Before them, the start of the script.
+    /// The time of the first orders. Before them, the start of the script or of the audit.
     began: Instant,
     signed: SignedShirt,
+    has_visitor: bool,
     back_at: Option<(usize, Instant)>,
 }
 
 impl<'a> Drama<'a> {
     pub(super) fn new(options: &'a DemoOptions, shops: &'a DemoShops) -> Self {
         let signed = SignedShirt::default();
-        Self { options, shops, next: Step::Race, began: Instant::now(), signed, back_at: None }
+        Self {
+            options,
+            shops,
+            next: Step::Race,
+            began: Instant::now(),
+            signed,
+            has_visitor: false,
+            back_at: None,
+        }
     }
 
     /// Runs the events that are due.
@@ -70,12 +82,17 @@ impl<'a> Drama<'a> {
                 self.signed.prepare_race(nodes, self.shops, story).await?;
             }
             Step::Receive if is_idle => {
-                self.next = Step::Open;
+                self.next = Step::Audit;
                 self.signed.receive(nodes, self.shops, story).await?;
             }
-            Step::Open if is_idle && (offers.is_stocked() || elapsed >= STOCKED_WITHIN) => {
-                self.next = Step::Edit;
-                self.open(nodes, story).await;
+            Step::Audit if is_idle && (offers.is_stocked() || elapsed >= STOCKED_WITHIN) => {
+                // If this request fails, the scheduled audits begin within a minute.
+                let _ = nodes.steady().call("POST", "/v1/audits", None).await;
+                (self.next, self.began) = (Step::Open, Instant::now());
+                story.tell("An audit compares every listing with the stock.");
+            }
+            Step::Open if elapsed >= AUDITED_WITHIN || nodes.are_listings_verified().await => {
+                self.open(story);
             }
             Step::Edit if elapsed >= kill_after / 2 => {
                 self.next = if self.options.calm { Step::End } else { Step::Kill };
@@ -83,8 +100,8 @@ impl<'a> Drama<'a> {
             }
             Step::Kill if elapsed >= kill_after => {
                 self.next = Step::End;
-                // The visitor may have killed a region already.
-                if nodes.victim().is_none() {
+                // A visitor who uses the buttons chooses when to kill a region.
+                if !self.has_visitor {
                     let leader = nodes.leader().await.unwrap_or(0);
                     self.kill(nodes, leader, BACK_AFTER, story).await;
                 }
@@ -101,6 +118,7 @@ impl<'a> Drama<'a> {
         nodes: &mut Nodes,
         story: &mut Story,
     ) -> Result<(), String> {
+        self.has_visitor = true;
         match action {
             Action::Buy(shop) => self.signed.buy(&shop, self.shops, story),
             _ if !nodes.has_majority() => story.tell("Wait until the killed region is back."),
@@ -131,20 +149,12 @@ impl<'a> Drama<'a> {
             && self.options.seconds.is_some_and(|seconds| self.began.elapsed().as_secs() >= seconds)
     }
 
-    async fn open(&mut self, nodes: &Nodes, story: &mut Story) {
-        // If this request fails, the scheduled audits begin within a minute.
-        let _ = nodes.steady().call("POST", "/v1/audits", None).await;
-        self.began = Instant::now();
+    fn open(&mut self, story: &mut Story) {
+        (self.next, self.began) = (Step::Edit, Instant::now());
         let rate = self.options.rate;
         self.shops.let_in(rate);
         self.shops.sell_first();
-        story.tell(&format!(
-            "The shops are open, with {rate} orders a second. An audit checks their listings."
-        ));
-        story.tell(&format!(
-            "The listing {} is left for you to link in the console.",
-            goods::UNLINKED
-        ));
+        story.tell(&format!("The shops are open. Orders per second: {rate}."));
     }
 
     async fn edit(&self, nodes: &Nodes, story: &mut Story) {
@@ -160,7 +170,11 @@ impl<'a> Drama<'a> {
         let role = if nodes.leader().await == Some(victim) { " It led the cluster." } else { "" };
         nodes.kill(victim);
         self.back_at = Some((victim, Instant::now() + down));
-        let others = if nodes.has_majority() { " The other regions take its orders." } else { "" };
+        let others = if nodes.has_majority() {
+            " The other regions take its orders, and their consoles report the outage."
+        } else {
+            ""
+        };
         story.tell(&format!("{} is killed (kill -9).{role}{others}", nodes.region(victim)));
     }
 

@@ -2,21 +2,20 @@
 //!
 //! No shop lists the further goods, so no customer buys them, and the verdict concerns only the T-shirts.
 
-use marketplace::{Label, ShopItem, ShopOptions};
 use serde_json::json;
 
 use super::nodes::Nodes;
 
 /// The name and the unit cost of each design.
-const DESIGNS: [(&str, &str); 3] = [
+const DESIGNS: [(&str, &str); 6] = [
     ("Harbour stripe tee, navy", "8.40"),
     ("Heavyweight tee, black", "9.75"),
     ("Pocket tee, olive", "7.20"),
+    ("Ringer tee, ecru", "7.90"),
+    ("Linen tee, sand", "11.30"),
+    ("Long-sleeve tee, rust", "10.60"),
 ];
 const SIZES: [&str; 4] = ["S", "M", "L", "XL"];
-
-/// The text of the unlinked listing. It is almost a SKU, which the console suggests.
-pub(super) const UNLINKED: &str = "tote-canvas";
 
 /// The further goods: SKU, name, reorder point and unit cost. They sort after the T-shirts.
 const FURTHER: [(&str, &str, i64, &str); 6] = [
@@ -61,13 +60,6 @@ pub(super) fn barcode(n: u64) -> String {
     let weighed = digits.bytes().zip([1, 3].into_iter().cycle());
     let sum: u32 = weighed.map(|(digit, weight)| u32::from(digit - b'0') * weight).sum();
     format!("{digits}{}", (10 - sum % 10) % 10)
-}
-
-/// Gives a shop the unlinked listing. It shows 0.
-pub(super) fn add_unlinked(shop: &mut ShopOptions) {
-    let (sku, listing) = (UNLINKED, 4711);
-    shop.items.push(ShopItem { sku: sku.into(), listing, units: 0 });
-    shop.labels.insert(listing, Label { name: "Tote bag".into(), ..Label::new(sku) });
 }
 
 /// Adds the further goods with a count, a kit and a purchase order.

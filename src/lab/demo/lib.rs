@@ -53,10 +53,9 @@ const ORDERS_PER_UNIT: f64 = 1.5;
 /// The buffer of each SKU in every shop. On a busy machine, two shops would sell the last unit before either receives
 /// the new quantity.
 const BUFFER: i64 = 5;
-/// The SKUs that customers buy. Walmart's rate limit allows three updates a second, so more would delay the start and the verdict.
-const SKUS: u64 = 12;
-/// One more SKU, which random customers do not buy: [`signed`].
+/// The SKU that random customers do not buy, and its number: [`signed`].
 const SIGNED: &str = "TEE-SIGNED";
+const SIGNED_NUMBER: u64 = 99;
 /// The time between two updates of the events and the page.
 const FRAME: Duration = Duration::from_millis(100);
 
@@ -73,6 +72,9 @@ pub struct DemoOptions {
         default_value = "shopify,woocommerce,amazon,ebay,walmart,odoo,generic"
     )]
     channels: Vec<String>,
+    /// Products that customers buy, 6 to 24. With 20 or more, Amazon and Walmart also get feeds, which are slower.
+    #[arg(long, default_value_t = 12, value_parser = clap::value_parser!(u64).range(6..=24))]
+    products: u64,
     /// Orders per second, across all channels.
     #[arg(long, default_value_t = 5.0)]
     rate: f64,
@@ -182,6 +184,10 @@ async fn act(
     }
     drop(page);
     drama.restart(nodes, story)?;
+    if Influence::find(nodes) == Influence::Members {
+        story.tell("There is no verdict, because you removed a server that it would compare.");
+        return Ok(());
+    }
     story.close();
     movements.follow(nodes, shops, &mut offers).await;
     let unsettled = rest::settle(nodes, shops, &mut offers, &machine, options.late_webhooks).await;
@@ -205,16 +211,21 @@ async fn act(
 /// Maps every SKU to every shop, and books the opening stock.
 async fn stock_up(nodes: &Nodes, shops: &DemoShops, units: i64) -> Result<(), String> {
     let node = nodes.steady();
-    for n in 0..=SKUS {
+    for n in numbers(shops.products) {
         let name = sku(n);
         let mapping = json!({ "listings": shops.listings(n), "name": goods::name(n), "barcode": goods::barcode(n), "cost": goods::cost(n) });
         node.call("PUT", &format!("/v1/skus/{name}"), Some(&mapping)).await?;
     }
-    let opening: Vec<_> = (0..SKUS).map(|n| (sku(n), units)).collect();
+    let opening: Vec<_> = (0..shops.products).map(|n| (sku(n), units)).collect();
     supplier::record(nodes, shops, &opening).await
 }
 
-/// The name of a SKU. The last one is the signed T-shirt.
+/// The numbers of the T-shirts that customers buy, and then that of the signed one.
+fn numbers(products: u64) -> impl Iterator<Item = u64> {
+    (0..products).chain([SIGNED_NUMBER])
+}
+
+/// The SKU of a T-shirt.
 fn sku(n: u64) -> String {
-    if n == SKUS { SIGNED.into() } else { format!("TEE-{n:02}") }
+    if n == SIGNED_NUMBER { SIGNED.into() } else { format!("TEE-{n:02}") }
 }

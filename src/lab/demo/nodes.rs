@@ -20,9 +20,16 @@ const TOKENS: [Token; 2] = [
     Token { name: SCRIPT, secret: SCRIPT_TOKEN, scopes: &["read", "write", "admin"] },
     Token { name: "demo", secret: TOKEN, scopes: &["read", "write", "admin"] },
 ];
-/// A laptop may have little free disk, and the console should soon know how fast products sell.
-const SETTINGS: &str =
-    "\n[ingest]\nmin_free_disk = \"64MiB\"\n[allocation]\nmeasure_every = \"30s\"\n";
+/// A laptop may have little free disk. The console should soon know how fast products sell, and not ask for backups.
+const SETTINGS: &str = r#"
+[ingest]
+min_free_disk = "64MiB"
+[allocation]
+measure_every = "30s"
+[backup]
+schedule = "0 3 * * *"
+to = "backups"
+"#;
 /// How long a node may take to start, to answer and to end.
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -167,6 +174,13 @@ impl Nodes {
         let path = format!("/v1/explain/{shop}/{sku}");
         let explained = self.steady().call("GET", &path, None).await.ok()?;
         explained.get("not_raised")?.as_str().map(String::from)
+    }
+
+    /// Returns true once audits have verified every listing.
+    pub(super) async fn are_listings_verified(&self) -> bool {
+        let audits = self.steady().call("GET", "/v1/audits", None).await.unwrap_or_default();
+        let verified = audits.pointer("/verification/verified");
+        verified.is_some() && verified == audits.pointer("/verification/listings")
     }
 
     /// The current leader.

@@ -8,7 +8,7 @@ use oracle::{
 use tokio::time::Instant;
 
 use super::shops::DemoShops;
-use super::{BUFFER, SKUS, sku};
+use super::{BUFFER, SIGNED, sku};
 
 /// The ledger's only location.
 pub(super) const LOCATION: &str = "main";
@@ -46,10 +46,15 @@ pub(super) struct KindOfOffers {
 
 impl Bench {
     /// Creates an oracle for channels that show nothing yet. Each SKU has this many units.
-    fn new(policy: SharingPolicy, channels: Vec<SellingChannel>, put_in: i64) -> Self {
+    fn new(
+        policy: SharingPolicy,
+        channels: Vec<SellingChannel>,
+        products: u64,
+        put_in: i64,
+    ) -> Self {
         let names: Vec<String> = channels.iter().map(|channel| channel.name.clone()).collect();
         let mut judge = Judge::new(policy, channels);
-        for item in (0..SKUS).map(item) {
+        for item in (0..products).map(item) {
             judge.stock(&item, put_in);
             for name in &names {
                 judge.offer(name, &item, 0);
@@ -98,8 +103,8 @@ impl Offers {
         });
         let split = SharingPolicy::Split { low_share_ppm: LOW_SHARE_PPM };
         Self {
-            shops: Bench::new(split, sellers.collect(), put_in),
-            shelves: Bench::new(SharingPolicy::Shared, erps.collect(), put_in),
+            shops: Bench::new(split, sellers.collect(), shops.products, put_in),
+            shelves: Bench::new(SharingPolicy::Shared, erps.collect(), shops.products, put_in),
             began: Instant::now(),
             is_stocked: false,
         }
@@ -119,8 +124,7 @@ impl Offers {
         let at = self.now();
         self.shops.look(at, shops.taken(), shops.offered());
         self.shelves.look(at, shops.shipped(), shops.on_hand());
-        let last = sku(SKUS);
-        if self.shops.shown.iter().all(|((_, sku), shown)| *shown > 0 || *sku == last) {
+        if self.shops.shown.iter().all(|((_, sku), shown)| *shown > 0 || sku == SIGNED) {
             self.begin();
         }
     }

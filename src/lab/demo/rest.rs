@@ -21,7 +21,7 @@ use base::terminal::print_line;
 const MOST: Duration = Duration::from_secs(150);
 const MOST_BUSY: Duration = Duration::from_secs(360);
 /// The longest wait for results that the visitor's changes may have made impossible.
-const MOST_INFLUENCED: Duration = Duration::from_secs(12);
+const MOST_INFLUENCED: Duration = Duration::from_secs(10);
 /// Time between two reports.
 const SAY_EVERY: Duration = Duration::from_secs(15);
 /// Time between two checks.
@@ -86,7 +86,7 @@ async fn come_to_rest_for_good(
     offers: &mut Offers,
     awaited: &Awaited,
 ) -> Result<(), String> {
-    awaited.is("shops have more to tell of their orders");
+    awaited.is("the last webhooks of the shops");
     shops.rest().await;
     // Polls find lost webhooks.
     let node = nodes.steady();
@@ -103,6 +103,8 @@ async fn come_to_rest_for_good(
     awaited.is("the last receipt");
     supplier::top_up(nodes, shops, offers, 0).await?;
     let mut read_at = Instant::now() + Duration::from_secs(2);
+    awaited.is("the last notifications of the shops");
+    shops.drained().await;
     loop {
         sleep(LOOK).await;
         come_to_rest(nodes, awaited).await;

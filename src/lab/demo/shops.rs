@@ -12,7 +12,7 @@ use marketplace::{
 use serde_json::{Map, Value, json};
 
 use super::nodes::Nodes;
-use super::{BUFFER, DemoOptions, SKUS, goods, sku};
+use super::{BUFFER, DemoOptions, FRAME, numbers, sku};
 use marketplace::connect::{shop_config, shop_listing, shop_target};
 
 /// How long a shop may take to find a node for its handshake.
@@ -34,6 +34,8 @@ const KINDS: [ShopKind; 6] = [
 /// All shops, and the stock that they sell.
 pub(super) struct DemoShops {
     pub(super) warehouse: Warehouse,
+    /// The number of T-shirts that random customers buy.
+    pub(super) products: u64,
     /// The store of each region, then the other shops.
     shops: Vec<SimulatedShop>,
 }
@@ -69,23 +71,20 @@ impl DemoShops {
     /// Starts a store for each region, and a shop of each other kind.
     pub(super) async fn open(demo: &DemoOptions) -> Result<Self, String> {
         let (regions, kinds, seed) = (&demo.regions, &demo.channels, demo.seed);
-        let warehouse = Warehouse::open((0..=SKUS).map(|n| (sku(n), 0)));
+        let warehouse = Warehouse::open(numbers(demo.products).map(|n| (sku(n), 0)));
         let mut shops = Vec::new();
         for (n, region) in (1_u64..).zip(regions) {
             let mut options = ShopOptions {
                 secret: format!("hush_{region}_0f1e2d3c4b5a6978"),
                 api_secret: format!("shpat_{region}_8796a5b4c3d2e1f0"),
                 location_id: 24_826_418 + n,
-                items: items(9_007_199_254_741_000),
+                items: items(9_007_199_254_741_000, demo.products),
                 warehouse: Some(warehouse.clone()),
                 seed: seed.wrapping_mul(1000) + n,
                 ..ShopOptions::lively(format!("shopify-{region}"), ShopKind::Shopify)
             };
             // A poll finds orders whose webhooks are never sent.
             options.faults.drop = 0.02;
-            if n == 1 {
-                goods::add_unlinked(&mut options);
-            }
             shops.push(start(options, demo).await?);
         }
         for wanted in kinds.iter().filter(|wanted| *wanted != ShopKind::Shopify.as_str()) {
@@ -97,7 +96,7 @@ impl DemoShops {
                 )
             })?;
             let mut options = ShopOptions {
-                items: items(900),
+                items: items(900, demo.products),
                 warehouse: Some(warehouse.clone()),
                 seed,
                 ..ShopOptions::lively(wanted.clone(), kind)
@@ -116,7 +115,7 @@ impl DemoShops {
             }
             shops.push(start(options, demo).await?);
         }
-        Ok(Self { warehouse, shops })
+        Ok(Self { warehouse, products: demo.products, shops })
     }
 
     /// The channels in a node's config. `webhooks` is the node's URL for the shops.
@@ -188,14 +187,9 @@ impl DemoShops {
         sum(shops)
     }
 
-    /// The quantities that each shop offers to customers, without its unlinked listing.
+    /// The quantities that each shop offers to customers.
     pub(super) fn offered(&self) -> Vec<(String, BTreeMap<String, i64>)> {
-        let linked = |shop: &SimulatedShop| {
-            let mut shown = shop.shown();
-            shown.retain(|sku, _| sku != goods::UNLINKED);
-            shown
-        };
-        self.sellers().map(|shop| (name(shop), linked(shop))).collect()
+        self.sellers().map(|shop| (name(shop), shop.shown())).collect()
     }
 
     /// The stock on hand of every SKU in each ERP.
@@ -274,7 +268,7 @@ impl DemoShops {
 
     /// Sells a T-shirt in each shop, so that there are orders also without customers.
     pub(super) fn sell_first(&self) {
-        for (n, shop) in (0..SKUS).cycle().zip(self.sellers()) {
+        for (n, shop) in (0..self.products).cycle().zip(self.sellers()) {
             // A shop refuses the sale only if customers have bought all units.
             let _ = shop.sell_one(&sku(n), 1);
         }
@@ -300,7 +294,17 @@ impl DemoShops {
             shop.stop_selling();
             shop.drop_planned_changes();
             shop.set_faults(ShopFaults::default());
+            if let Some(queue) = &shop.options().queue {
+                queue.set_faults(sqs::QueueFaults::default());
+            }
         }
+        while !self.shops.iter().all(SimulatedShop::is_idle) {
+            tokio::time::sleep(FRAME).await;
+        }
+    }
+
+    /// Waits until Amazon's queue is empty too. A message whose response was lost stays there for 10 seconds.
+    pub(super) async fn drained(&self) {
         for shop in &self.shops {
             shop.drained().await;
         }
@@ -334,8 +338,9 @@ impl DemoShops {
 }
 
 /// The items of a shop. `first` is the first id. They show nothing until a node sets a quantity.
-fn items(first: u64) -> Vec<ShopItem> {
-    (0..=SKUS).map(|n| ShopItem { sku: sku(n), listing: first + n, units: 0 }).collect()
+fn items(first: u64, products: u64) -> Vec<ShopItem> {
+    let numbered = numbers(products).zip(first..);
+    numbered.map(|(n, listing)| ShopItem { sku: sku(n), listing, units: 0 }).collect()
 }
 
 /// Starts the queue of the Amazon account. All nodes read it.
@@ -358,7 +363,7 @@ async fn start(mut options: ShopOptions, demo: &DemoOptions) -> Result<Simulated
         (faults.drop, faults.delay, faults.delay_max) = (0.1, 0.3, Duration::from_secs(20));
     }
     let name = options.name.clone();
-    options.random_items_max = usize::try_from(SKUS).unwrap_or(usize::MAX);
+    options.random_items_max = usize::try_from(demo.products).unwrap_or(usize::MAX);
     let shop = SimulatedShop::start(options)
         .await
         .map_err(|error| format!("a simulated {name}: {error}"))?;

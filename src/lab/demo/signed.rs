@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::checkouts::Checkouts;
+use super::checkouts::{Checkouts, racers};
 use super::nodes::Nodes;
 use super::shops::DemoShops;
 use super::story::Story;
 use super::{SIGNED, supplier};
 
+/// The time after which a race waits only for its own two shops. The visitor may have closed another one.
+const RACE_AFTER: Duration = Duration::from_secs(3);
 /// The time after which the reason for a shop's old quantity is printed.
 const PATIENCE: Duration = Duration::from_secs(20);
 /// The time after which an old quantity fails the verdict.
@@ -77,7 +79,7 @@ impl SignedShirt {
         if units != 0 {
             supplier::record(nodes, shops, &[(SIGNED.to_owned(), units)]).await?;
         }
-        story.tell(&format!("{SIGNED} has one unit."));
+        story.tell(&format!("{SIGNED} has one unit. The race starts once the shops show it."));
         self.await_shops(true);
         Ok(())
     }
@@ -94,11 +96,18 @@ impl SignedShirt {
         let (behind, waited) = (shops_behind(shops), change.since.elapsed());
         let (units, seconds) = (units_left(shops), waited.as_secs_f64());
         if behind.is_empty() {
-            story.tell(&format!("{seconds:.1} s later all {} shops show {units}.", shops.count()));
-            if change.starts_race && units == 1 {
-                story.tell(&self.checkouts.race(nodes, shops).await?);
-                self.await_shops(false);
-            }
+            story.tell(&format!("All {} shops show {units} after {seconds:.1} s.", shops.count()));
+        }
+        let are_racers_ready = waited >= RACE_AFTER
+            && racers(shops)
+                .is_some_and(|both| both.iter().all(|shop| !behind.contains(&shop.options().name)));
+        if change.starts_race && units == 1 && (behind.is_empty() || are_racers_ready) {
+            // The shops begin to follow at the first checkout.
+            self.await_shops(false);
+            story.tell(&self.checkouts.race(nodes, shops).await?);
+            return Ok(());
+        }
+        if behind.is_empty() {
             return Ok(());
         }
         if waited >= LIMIT {

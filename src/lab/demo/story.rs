@@ -4,11 +4,11 @@ use std::io::Write as _;
 
 use tokio::time::Instant;
 
+use super::DemoOptions;
 use super::nodes::Nodes;
 use super::offers::Offers;
 use super::shops::DemoShops;
 use super::summary::Screen;
-use super::{DemoOptions, SKUS};
 use base::terminal::print_line;
 
 /// Without a terminal: seconds between two reports.
@@ -51,7 +51,8 @@ impl Story {
     pub(super) fn open(&mut self, nodes: &Nodes, options: &DemoOptions, page: &str) {
         self.began = Instant::now();
         print_line(&format!("Buy, race and kill a region:        {page}"));
-        print_line(&format!("Open the console, without a login:  {}\n", nodes.console(0)));
+        print_line(&format!("Open the console, without a login:  {}", nodes.console(0)));
+        print_line("Ctrl-C ends the demo, and checks every order and listing.\n");
         if options.rate <= 0.0 {
             print_line(&format!(
                 "After a few first orders, nobody buys. Try it by hand there, or in another terminal:\n\n{}\n",
@@ -106,9 +107,7 @@ impl Story {
     /// Reports that there are no more orders.
     pub(super) fn close(&mut self) {
         self.end_line();
-        print_line(
-            "\nThe shops are closed. Now every shop and every region hears of the last orders …",
-        );
+        print_line("\nThe shops are closed. Checking every order, listing and region …");
     }
 
     fn end_line(&mut self) {
@@ -120,9 +119,9 @@ impl Story {
 
 /// Prints the plan of the demo.
 pub(super) fn begin(shops: usize, options: &DemoOptions) {
-    let regions = options.regions.join(", ");
+    let (regions, products) = (options.regions.join(", "), options.products);
     print_line(&format!(
-        "{shops} shops sell the same {SKUS} T-shirts from one shelf. The shops are simulated: their orders, signed \
+        "{shops} shops sell the same {products} T-shirts from one shelf. The shops are simulated: their orders, signed \
          webhooks\nand APIs are like the real ones, and fail like them. A stockraft node in each region ({regions}) \
          counts the stock\nand tells every shop its share of it.\n"
     ));

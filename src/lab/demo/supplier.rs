@@ -8,7 +8,7 @@ use testkit::within;
 use super::nodes::Nodes;
 use super::offers::Offers;
 use super::shops::DemoShops;
-use super::{BUFFER, SKUS, sku};
+use super::{BUFFER, sku};
 
 /// The number in the id of the next movement.
 static NEXT_ID: AtomicU64 = AtomicU64::new(1);
@@ -50,7 +50,7 @@ pub(super) async fn top_up(
     let offered = shops.offered();
     let sellers = i64::try_from(offered.len()).unwrap_or(1);
     let mut receipts = Vec::new();
-    for sku in (0..SKUS).map(sku) {
+    for sku in (0..shops.products).map(sku) {
         let largest = offered.iter().filter_map(|(_, skus)| skus.get(&sku).copied()).max();
         let share = share_min.max(largest.unwrap_or(0) + 2 * BUFFER);
         let units = (share * sellers - shops.warehouse.units(&sku)).max(sellers);
@@ -67,7 +67,8 @@ pub(super) async fn restock(
     offers: &mut Offers,
     opening: i64,
 ) -> Result<(), String> {
-    let above_half: i64 = (0..SKUS).map(|n| shops.warehouse.units(&sku(n)) - opening / 2).sum();
+    let above_half: i64 =
+        (0..shops.products).map(|n| shops.warehouse.units(&sku(n)) - opening / 2).sum();
     if above_half >= 0 {
         return Ok(());
     }

@@ -183,7 +183,7 @@ impl Findings {
         }
         if let Some(example) = excused.first() {
             print_line(&format!(
-                "  differences that your changes can cause are not judged: {}, such as \"{example}\"",
+                "  not judged, because the check cannot follow your changes: {} of its comparisons, such as \"{example}\"",
                 excused.len()
             ));
         }
@@ -203,12 +203,12 @@ impl Findings {
         let killed =
             killed.map(|region| format!(", though {region} was killed")).unwrap_or_default();
         let fill = self.fill.as_ref();
-        let fill = fill.map(|fill| format!("; {fill} % of the stock was on sale all the time"));
+        let fill = fill.map(|fill| format!("; {fill} % of the stock was on sale on average"));
         print_line(&format!(
             "  \
              {} orders, each counted once. {} of their webhooks came twice, {} never came and were found\n  \
              {} units sold, none oversold\n  \
-             {} offers, each shows what the shelf allows{}\n  \
+             {} listings, each with the right quantity{}\n  \
              every region holds the same stock, to the unit{killed}",
             self.orders,
             self.duplicates_sent,

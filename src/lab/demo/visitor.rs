@@ -19,6 +19,7 @@ pub(super) enum Influence {
     Nothing,
     Quantities,
     Orders,
+    Members,
 }
 
 impl Influence {
@@ -32,8 +33,12 @@ impl Influence {
 
     fn of_request(line: &str) -> Self {
         let is_in = |areas: &[&str]| areas.iter().any(|area| line.contains(&format!("/v1/{area}")));
-        if is_in(&["access", "attention", "audits", "session", "topics", "users"]) {
+        if line.contains("dry_run=true")
+            || is_in(&["access", "attention", "audits", "session", "topics", "users"])
+        {
             Self::Nothing
+        } else if line.contains("DELETE") && line.contains("/cluster/members/") {
+            Self::Members
         } else if is_in(&["documents", "movements", "policies", "reservations", "stocktakes"]) {
             Self::Quantities
         } else {
