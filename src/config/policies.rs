@@ -1,6 +1,7 @@
 //! Allocation policies as people write them, in a config file and in the API.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use connectors::settings::Millis;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
@@ -13,6 +14,9 @@ use utoipa::ToSchema;
 pub struct PolicyConfig {
     /// The SKUs: `*` stands for any characters, `?` for one.
     pub sku: String,
+    /// A selection of exact SKUs. With it, `sku` is only the name of the policy.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub skus: Vec<String>,
     /// How stock is divided between channels.
     pub mode: ModeConfig,
     /// For `split`: the proportions of the shares. Either numbers by channel, or `velocity` for what each channel
@@ -331,6 +335,7 @@ impl From<&PolicyConfig> for policy::Policy {
         let part = |part: Option<Fraction>| part.map(|part| part.0);
         Self {
             sku: config.sku.clone(),
+            skus: Arc::new(config.skus.iter().cloned().collect()),
             mode: match config.mode {
                 ModeConfig::Shared => policy::Mode::Shared,
                 ModeConfig::Split => policy::Mode::Split,
@@ -354,6 +359,7 @@ impl From<&policy::Policy> for PolicyConfig {
     fn from(policy: &policy::Policy) -> Self {
         Self {
             sku: policy.sku.clone(),
+            skus: policy.skus.iter().cloned().collect(),
             mode: match policy.mode {
                 policy::Mode::Shared => ModeConfig::Shared,
                 policy::Mode::Split => ModeConfig::Split,
@@ -379,6 +385,11 @@ pub(super) fn check(policies: &[PolicyConfig], channels: &[&str]) -> Vec<(String
     if policies.len() > types::limits::POLICIES_MAX {
         let max = types::limits::POLICIES_MAX;
         errors.push(("policy".into(), format!("policy: at most {max} of them")));
+    }
+    if let Err(reason) =
+        policy::check_selected(policies.iter().map(|config| config.skus.len()).sum())
+    {
+        errors.push(("skus".into(), format!("policy: {reason}")));
     }
     for config in policies {
         let policy = policy::Policy::from(config);
@@ -414,7 +425,7 @@ mod tests {
             "sku": "TEE-*", "mode": "split", "weights": "velocity", "half_life": "7d", "floor": "5%", "cap": "62.5%",
             "buffers": {"amazon-us": 2, "ebay": "auto", "shopify-eu": "0.0001%"}, "risk": "0.1%", "min": 1,
             "max": {"ebay": 20}, "end_at": {"amazon-us": 1, "ebay": 2}, "low_share": "100%",
-            "preorders": "incoming",
+            "preorders": "incoming", "skus": ["CAP", "MUG"],
         });
         let few = json!({
             "sku": "*", "mode": "shared", "weights": {"ebay": 40}, "buffers": "auto", "preorders": {"ebay": 5, "woo": "50%"},

@@ -116,6 +116,8 @@ pub const UNPAID_ORDERS_MAX: usize = 100_000;
 pub const CHANNELS_MAX: usize = 256;
 /// Allocation policies.
 pub const POLICIES_MAX: usize = 100;
+/// SKUs that all allocation policies together list in `skus`.
+pub const POLICY_SKUS_MAX: usize = 5_000;
 /// SKUs that one step of a walk over all of them looks at, or that one request to rebalance may name.
 pub const WALKED_SKUS_MAX: usize = 1_000;
 /// Listings in one report of measurements.

@@ -1,10 +1,11 @@
 //! Policies: an operator's rules for the allocation of SKUs. They hold numbers only; the node parses what people write.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
+use alloc::sync::Arc;
 
 use primitives::Millis;
-use primitives::limits::{DAY_MS, NAME_LEN_MAX, QUANTITY_MAX};
+use primitives::limits::{DAY_MS, NAME_LEN_MAX, POLICY_SKUS_MAX, QUANTITY_MAX};
 use serde::{Deserialize, Serialize};
 
 use crate::text::composed;
@@ -56,6 +57,9 @@ pub struct Policy {
     /// The units that may be sold ahead of stock. In `split`, all channels have the same.
     #[serde(with = "formats::since_3")]
     pub preorders: Each<Preorders>,
+    /// A selection of SKUs. If it is not empty, the policy applies to exactly these, and `sku` is only its name.
+    #[serde(with = "formats::since_5")]
+    pub skus: Arc<BTreeSet<String>>,
 }
 
 /// The units that a channel may sell beyond the available ones.
@@ -161,7 +165,7 @@ impl Policy {
     /// Returns what is wrong with its values, if anything. The channels that it names may still be unknown: see
     /// [`channels`](Self::channels).
     pub fn check(&self) -> Result<(), &'static str> {
-        if self.sku.len() > NAME_LEN_MAX {
+        if self.skus.iter().chain([&self.sku]).any(|sku| sku.len() > NAME_LEN_MAX) {
             return Err("sku: no SKU is as long as that");
         }
         if let Weights::Fixed(weights) = &self.weights
@@ -232,6 +236,24 @@ impl Policy {
         }
         (buffer, shown)
     }
+}
+
+/// Checks the number of SKUs that all policies together select.
+pub fn check_selected(skus: usize) -> Result<(), String> {
+    if skus > POLICY_SKUS_MAX {
+        return Err(alloc::format!(
+            "all rules together may select {POLICY_SKUS_MAX} products: use a pattern such as TEE-*"
+        ));
+    }
+    Ok(())
+}
+
+/// Returns true if a pattern matches all that another one does. It tries the other's shortest text, and one whose stars
+/// are too long for any `?`.
+#[must_use]
+pub fn covers(wide: &str, narrow: &str) -> bool {
+    let text = |star: usize| narrow.replace('?', "\0").replace('*', &"\0".repeat(star));
+    matches_sku(wide, &text(0)) && matches_sku(wide, &text(wide.len() + 1))
 }
 
 /// A part of some units, rounded up.

@@ -99,3 +99,21 @@ test("an order names a SKU once, and a phone cuts off no column", async () => {
     assert.deepEqual(await page.locator(".table, td:not(:has(.cell))").evaluateAll(overflowing), [], path);
   }
 });
+
+test("hundreds of products share one rule, which follows a rename", async () => {
+  const movements = Array.from({ length: 200 }, (_, n) => ({ id: `bowl-${n}`, kind: "receipt", sku: `BOWL-${n}`, quantity: 1 }));
+  await node.api("POST", "/v1/movements", { movements });
+  await page.goto("stock?search=bowl");
+  await page.getByLabel("Select all").check();
+  await page.getByRole("link", { name: "Set a rule for all pages" }).click();
+  await page.waitForURL(/rules/);
+  await page.getByLabel("At most on shopify").fill("4");
+  await button("Save the rule").click();
+  await sees(page, "Selection 2 (202 products)");
+  await shop.shows({ "SIM-004": 4, "SIM-005": 4, "SIM-006": 10 });
+  await node.run("sku", "rename", "SIM-004", "SAND");
+  const [{ skus }] = (await node.api("GET", "/v1/policies")).policies;
+  assert.deepEqual(skus.slice(-2), ["SAND", "SIM-005"]);
+  const tooMany = { sku: "All", mode: "shared", skus: Array.from({ length: 5001 }, (_, n) => `${n}`) };
+  await assert.rejects(node.api("PUT", "/v1/policies", { policies: [tooMany] }), /may select 5000 products/);
+});

@@ -1,12 +1,12 @@
-//! The page `rules`: the allocation policies. A form sets one policy for each of its patterns, and keeps the settings that it does not show.
+//! The page `rules`: the allocation policies. A form sets one policy for a pattern or a selection, and keeps the settings that it does not show.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use askama::Template;
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use types::limits::POLICIES_MAX;
-use types::policy::matches_sku;
+use types::policy::{check_selected, covers};
 
 use super::{Route, changes, channels};
 use crate::filters::{self, address};
@@ -19,6 +19,7 @@ pub(super) const ROUTES: &[Route] = routes![page "rules" => page, action "rules"
 
 /// The pattern of all SKUs.
 const ALL: &str = "*";
+const WILDCARDS: [char; 2] = ['*', '?'];
 /// The label of the only field of a shop that takes more than a number.
 const SAFETY_STOCK: &str = "Safety stock";
 const PREORDERS: &str = "preorders";
@@ -90,7 +91,10 @@ impl Setting {
 #[derive(Clone, Default, PartialEq, Deserialize, Serialize)]
 #[serde(default)]
 struct Rule {
+    /// The pattern, or the name of the selection.
     sku: String,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    skus: BTreeSet<String>,
     mode: String,
     weights: Setting,
     buffers: Setting,
@@ -160,43 +164,60 @@ struct Rules {
 impl Rules {
     /// The place of the rule that counts for a SKU. For a pattern, that of a rule which would hide it.
     fn place(&self, sku: &str) -> usize {
-        self.policies
-            .iter()
-            .position(|rule| matches_sku(&rule.sku, sku))
-            .unwrap_or(self.policies.len())
+        let applies = |rule: &Rule| {
+            if rule.skus.is_empty() { covers(&rule.sku, sku) } else { rule.skus.contains(sku) }
+        };
+        self.policies.iter().position(applies).unwrap_or(self.policies.len())
     }
 
-    fn of(&self, sku: &str) -> Rule {
-        let own = self
-            .policies
-            .iter()
-            .find(|rule| rule.sku == sku)
-            .or(self.policies.get(self.place(sku)));
-        own.cloned().unwrap_or_else(|| Rule { sku: ALL.into(), ..Rule::default() })
+    /// The rule of this name. A new one starts with the values that apply to its first product.
+    fn of(&self, name: &str, skus: BTreeSet<String>) -> Rule {
+        if let Some(own) = self.policies.iter().find(|rule| rule.sku == name) {
+            return if skus.is_empty() { own.clone() } else { Rule { skus, ..own.clone() } };
+        }
+        let current = self.policies.get(self.place(skus.first().map_or(name, String::as_str)));
+        Rule { sku: name.into(), skus, ..current.cloned().unwrap_or_default() }
+    }
+
+    fn has(&self, name: &str) -> bool {
+        self.policies.iter().any(|rule| rule.sku == name)
+    }
+
+    /// Adds or replaces a rule, ahead of any that would hide it. A new selection takes its products out of other rules.
+    fn put(&mut self, rule: Rule) {
+        let index = self.policies.iter().position(|other| other.sku == rule.sku);
+        let position =
+            if rule.skus.is_empty() { self.place(&rule.sku) } else { index.unwrap_or(0) };
+        if let Some(index) = index {
+            self.policies.remove(index);
+        } else {
+            self.policies.retain_mut(|other| {
+                if other.skus.is_empty() {
+                    return other.sku.contains(WILDCARDS) || !rule.skus.contains(&other.sku);
+                }
+                other.skus.retain(|sku| !rule.skus.contains(sku));
+                !other.skus.is_empty()
+            });
+        }
+        self.policies.insert(position.min(self.policies.len()), rule);
     }
 }
 
-/// The patterns of a request: those of `rule`, and one for each product in `for` and `sku`.
-fn patterns(visit: &Visit) -> Result<Vec<String>, Rejection> {
-    let pattern = |(name, value): (String, String)| match name.as_str() {
-        "rule" => Some(value.trim().to_owned()),
-        // Patterns have no escape, and `?` is the narrowest match for a star.
-        "for" | "sku" => Some(value.replace('*', "?")),
-        _ => None,
+/// The rule that a link asks for: by its name in `rule`, for the products in `for` and `sku`, or for a whole stock list.
+async fn requested(visit: &Visit, rules: &Rules) -> Result<Rule, Rejection> {
+    let skus: BTreeSet<String> = if visit.has("listed") {
+        super::stock::listed_skus(visit).await?
+    } else {
+        visit.values("for").into_iter().chain(visit.values("sku")).collect()
     };
-    let mut all: Vec<String> = visit.fields().into_iter().filter_map(pattern).collect();
-    all.retain(|pattern| !pattern.is_empty());
-    check_count(all.len())?;
-    Ok(all)
-}
-
-fn check_count(rules: usize) -> Result<(), Rejection> {
-    if rules > POLICIES_MAX {
-        return Err(Rejection::new(format!(
-            "You can have {POLICIES_MAX} rules, and each selected product takes one. Use a pattern such as TEE-*, or remove other rules."
-        )));
+    check_selected(skus.len()).map_err(Rejection::new)?;
+    if skus.len() > 1 || skus.iter().any(|sku| sku.contains(WILDCARDS)) {
+        let mut names = (1..=POLICIES_MAX + 1).map(|number| format!("Selection {number}"));
+        return Ok(rules.of(&names.find(|name| !rules.has(name)).unwrap_or_default(), skus));
     }
-    Ok(())
+    let typed = visit.values("rule").pop().map(|pattern| pattern.trim().to_owned());
+    let pattern = skus.into_iter().chain(typed).find(|pattern| !pattern.is_empty());
+    Ok(rules.of(pattern.as_deref().unwrap_or(ALL), BTreeSet::new()))
 }
 
 #[derive(Template)]
@@ -204,29 +225,22 @@ fn check_count(rules: usize) -> Result<(), Rejection> {
 struct RulesPage<'a> {
     visit: &'a Visit,
     rules: &'a Rules,
-    /// The rule of the first pattern.
     rule: Rule,
-    patterns: Vec<String>,
     is_new: bool,
     shops: Vec<String>,
 }
 
 async fn page(visit: &Visit) -> Outcome {
-    let mut patterns = patterns(visit)?;
-    if patterns.is_empty() {
-        patterns.push(ALL.into());
-    }
     let rules: Rules = visit.fetch(calls::get_policies().read_as()).await?;
-    let pattern = patterns.first().cloned().unwrap_or_default();
-    let is_new = rules.policies.iter().all(|rule| !patterns.contains(&rule.sku));
+    let rule = requested(visit, &rules).await?;
+    let is_new = !rules.has(&rule.sku);
     let shops = channels::in_use(visit)
         .await?
         .into_iter()
         .filter(|shop| shop.erp.is_none())
         .map(|shop| shop.name)
         .collect();
-    let rule = Rule { sku: pattern.clone(), ..rules.of(&pattern) };
-    reply::page("Rules", &RulesPage { visit, rules: &rules, rule, patterns, is_new, shops })
+    reply::page("Rules", &RulesPage { visit, rules: &rules, rule, is_new, shops })
 }
 
 #[derive(Default, Deserialize)]
@@ -234,6 +248,7 @@ async fn page(visit: &Visit) -> Outcome {
 struct RuleForm {
     /// The version that the person saw.
     version: u64,
+    rule: String,
     stock: String,
     remove: bool,
     /// False for the preview.
@@ -241,16 +256,16 @@ struct RuleForm {
 }
 
 impl RuleForm {
-    fn apply(&self, visit: &Visit, pattern: &str, rules: &mut Rules) -> Result<(), Rejection> {
-        let (mut rule, shops) =
-            (Rule { sku: pattern.into(), ..rules.of(pattern) }, visit.values("shop"));
-        let index = rules.policies.iter().position(|candidate| candidate.sku == rule.sku);
-        let position = index
-            .inspect(|position| drop(rules.policies.remove(*position)))
-            .unwrap_or_else(|| rules.place(&rule.sku));
+    fn apply(&self, visit: &Visit, rules: &mut Rules) -> Result<(), Rejection> {
         if self.remove {
+            rules.policies.retain(|rule| rule.sku != self.rule);
             return Ok(());
         }
+        let skus: BTreeSet<String> = visit.values("sku").into_iter().collect();
+        if self.rule.is_empty() || visit.has("selection") && skus.is_empty() {
+            return Err(Rejection::new("Choose the products of the rule."));
+        }
+        let (mut rule, shops) = (rules.of(&self.rule, skus), visit.values("shop"));
         rule.buffers.take(SAFETY_STOCK, &shops, &visit.values("keep"))?;
         rule.max.take("At most", &shops, &visit.values("most"))?;
         visit.values(PREORDERS).iter().try_for_each(|field| rule.take_preorders(field))?;
@@ -271,7 +286,7 @@ impl RuleForm {
             rule.weights.take("Parts", &shops, &parts)?;
         }
         rule.mode = if self.stock == "shared" { "shared" } else { "split" }.into();
-        rules.policies.insert(position, rule);
+        rules.put(rule);
         Ok(())
     }
 }
@@ -287,14 +302,12 @@ async fn save(visit: &Visit) -> Outcome {
     let form: RuleForm = visit.input()?;
     let mut rules: Rules = visit.fetch(calls::get_policies().read_as()).await?;
     let before = rules.policies.clone();
-    let mut patterns = patterns(visit)?;
-    if patterns.is_empty() {
-        return Err(Rejection::new("Choose the products of the rule."));
+    form.apply(visit, &mut rules)?;
+    if rules.policies.len() > POLICIES_MAX {
+        return Err(Rejection::new(format!(
+            "You can have {POLICIES_MAX} rules. Remove one, or select several products under Stock and give them one rule."
+        )));
     }
-    for pattern in &patterns {
-        form.apply(visit, pattern, &mut rules)?;
-    }
-    check_count(rules.policies.len())?;
     // If nothing differs, the newer version may be an earlier try of this very form.
     if rules.version != form.version && rules.policies != before {
         let reason = "Somebody has changed the rules since you opened this page. Nothing was saved. Reload it to see theirs.";
@@ -309,7 +322,31 @@ async fn save(visit: &Visit) -> Outcome {
         });
     }
     let done = Done::new(if form.remove { "The rule is removed." } else { "The rule is saved." });
-    patterns.retain(|pattern| !form.remove && pattern != ALL);
-    let shown: Vec<_> = patterns.iter().map(|pattern| ("rule", pattern.as_str())).collect();
-    Ok(changes::undoable(done, change).then(address("rules", &shown)).into())
+    let shown = if form.remove || form.rule == ALL { "" } else { form.rule.as_str() };
+    Ok(changes::undoable(done, change).then(address("rules", &[("rule", shown)])).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    // The first match counts, so a rule at the wrong place would be saved and do nothing.
+    #[test]
+    fn a_saved_rule_is_never_hidden() {
+        let policies = ["TEE-?", "TEE-*", "TEE-XL", "*"].map(|sku| json!({ "sku": sku }));
+        let mut rules: Rules =
+            serde_json::from_value(json!({ "version": 1, "policies": policies })).unwrap();
+        let mut put = |name: &str, skus: &[&str]| {
+            rules.put(rules.of(name, skus.iter().copied().map(String::from).collect()));
+            rules.policies.iter().map(|rule| rule.sku.as_str()).collect::<Vec<_>>().join(" ")
+        };
+        assert_eq!(put("TEE-XL", &[]), "TEE-? TEE-XL TEE-* *");
+        assert_eq!(put("TEE-*", &[]), "TEE-? TEE-XL TEE-* *");
+        assert_eq!(put("One", &["MUG", "TEE-XL"]), "One TEE-? TEE-* *");
+        assert_eq!(put("MUG", &[]), "MUG One TEE-? TEE-* *");
+        assert_eq!(put("One", &["MUG", "TEE-XL"]), "MUG One TEE-? TEE-* *");
+        assert_eq!(put("Two", &["CAP", "MUG", "TEE-XL"]), "Two TEE-? TEE-* *");
+    }
 }

@@ -6,13 +6,16 @@ use crate::allocation::matches;
 
 pub use types::policy::{
     Buffer, Each, HALF_LIFE_DEFAULT_MS, LOW_DEFAULT_PPM, Mode, Policy, Ppm, Preorders,
-    RISK_DEFAULT_PPM, WHOLE_PPM, Weights, matches_sku,
+    RISK_DEFAULT_PPM, WHOLE_PPM, Weights, covers, matches_sku,
 };
 
 impl Data {
-    /// Returns true if the pattern of a policy matches a SKU.
+    /// Returns true if the selection or the pattern of a policy matches a SKU.
     #[must_use]
     pub fn applies(&self, policy: &Policy, sku: &str) -> bool {
+        if !policy.skus.is_empty() {
+            return policy.skus.contains(sku);
+        }
         if self.before_0_4() {
             return matches(&policy.sku, sku);
         }

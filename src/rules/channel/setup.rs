@@ -186,6 +186,10 @@ impl Engine {
         if policies.len() > limits::POLICIES_MAX {
             return Reply::Rejected("too many policies".into());
         }
+        let selected = policies.iter().map(|policy| policy.skus.len()).sum();
+        if let Err(reason) = types::policy::check_selected(selected) {
+            return Reply::Rejected(reason);
+        }
         // A removed channel may stay in the policies that name it.
         let before = self.data.policies.iter().flat_map(Policy::channels);
         let names: BTreeSet<&str> =

@@ -5,8 +5,9 @@
 //! when it is used. So it finds its SKU even if two SKUs have swapped their names since.
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
@@ -179,12 +180,21 @@ impl Renames {
         change_parts(parts, |part| self.follow(part, index));
     }
 
-    /// The same for the policies that name one SKU. Where a SKU has a policy already, that one stays.
+    /// The same for the policies that name or select a SKU. Where a SKU has a policy already, that one stays.
     pub fn follow_policies(&self, policies: &mut Vec<Policy>, index: u64) {
         let is_exact = |sku: &str| !sku.contains(['*', '?']);
-        let own = policies.iter().filter(|policy| self.since(&policy.sku, index) == policy.sku);
-        let own: Vec<String> = own.map(|policy| policy.sku.clone()).collect();
+        let named = policies.iter().flat_map(|policy| policy.skus.iter().chain([&policy.sku]));
+        let own: BTreeSet<String> =
+            named.filter(|sku| self.since(sku, index) == sku.as_str()).cloned().collect();
         policies.retain_mut(|policy| {
+            if !policy.skus.is_empty() {
+                let selected = policy.skus.iter().filter_map(|sku| {
+                    let today = self.since(sku, index);
+                    (today == sku.as_str() || !own.contains(today)).then(|| String::from(today))
+                });
+                policy.skus = Arc::new(selected.collect());
+                return !policy.skus.is_empty();
+            }
             let today = String::from(self.since(&policy.sku, index));
             if today == policy.sku || !is_exact(&policy.sku) || !is_exact(&today) {
                 return true;

@@ -1,11 +1,12 @@
 //! `stockraft policy set` in one line: changes some settings of some SKUs, and keeps all others.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use clap::Args;
 use serde_json::{Value, json};
 use state::allocation::matches;
-use state::allocation::policy::{Each, Policy, Weights};
+use state::allocation::policy::{Each, Policy, Weights, covers};
 
 use config::PolicyConfig;
 
@@ -174,25 +175,33 @@ impl PolicyEdit {
             return Err(format!("there is no channel {name:?}: see `stockraft channel list`"));
         }
         // No policy after the first wider one ever applies to these SKUs.
-        let at =
-            policies.iter().position(|policy| covers(&policy.sku, sku)).unwrap_or(policies.len());
+        let at = policies.iter().position(|policy| includes(policy, sku)).unwrap_or(policies.len());
         let mut notes = Vec::new();
         for earlier in policies.iter_mut().take(at) {
             let before = earlier.clone();
-            if covers(sku, &before.sku) {
+            let (is_narrower, overlaps) = if before.skus.is_empty() {
+                (covers(sku, &before.sku), overlap(sku, &before.sku))
+            } else {
+                let matching = before.skus.iter().filter(|selected| matches(sku, selected)).count();
+                (matching == before.skus.len(), matching > 0)
+            };
+            if is_narrower {
                 self.change(earlier, &values, channels);
                 notes.extend(
                     (*earlier != before)
                         .then(|| format!("the narrower policy {:?} gets this too", before.sku)),
                 );
-            } else if overlap(sku, &before.sku) {
+            } else if overlaps {
                 notes.push(format!(
                     "SKUs that also match {:?} keep that policy, which comes first: set it too",
                     before.sku
                 ));
             }
         }
-        let before = Policy { sku: sku.into(), ..policies.get(at).cloned().unwrap_or_default() };
+        let mut before = policies.get(at).cloned().unwrap_or_default();
+        if before.sku != sku {
+            before = Policy { sku: sku.into(), skus: Arc::default(), ..before };
+        }
         let mut policy = before.clone();
         self.change(&mut policy, &values, channels);
         if policy != before {
@@ -203,11 +212,12 @@ impl PolicyEdit {
     }
 }
 
-/// Returns true if a pattern matches all that another one does. It tries the other's shortest text, and one whose stars
-/// are too long for any `?`.
-fn covers(wide: &str, narrow: &str) -> bool {
-    let text = |star: usize| narrow.replace('?', "\0").replace('*', &"\0".repeat(star));
-    matches(wide, &text(0)) && matches(wide, &text(wide.len() + 1))
+/// Returns true if a policy applies to all SKUs of a pattern, or has the pattern as its name.
+fn includes(policy: &Policy, pattern: &str) -> bool {
+    if policy.skus.is_empty() {
+        return covers(&policy.sku, pattern);
+    }
+    policy.sku == pattern || policy.skus.contains(pattern)
 }
 
 /// Returns true if some text matches both patterns.
@@ -229,6 +239,27 @@ fn overlap(a: &str, b: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    // An exception for one SKU would be hidden by its selection, or change all of it.
+    #[test]
+    fn a_selection_is_changed_by_its_name_and_has_exceptions() {
+        let skus = Arc::new(BTreeSet::from(["CAP", "MUG"].map(String::from)));
+        let mut policies = vec![Policy { sku: "Sale".into(), skus, ..Policy::default() }];
+        for (sku, max) in [("Sale", "5"), ("MUG", "2"), ("S*", "9")] {
+            let edit = PolicyEdit {
+                sku: Some(sku.into()),
+                max: Some(max.into()),
+                ..PolicyEdit::default()
+            };
+            edit.apply(&mut policies, &[]).unwrap();
+        }
+        let found: Vec<String> =
+            policies.iter().map(|policy| super::super::list::row(policy).join("|")).collect();
+        assert_eq!(
+            found,
+            ["MUG|shared|-|-|2|-", "Sale (2 selected)|shared|-|-|5|-", "S*|shared|-|-|9|-"]
+        );
+    }
 
     // The first match counts. So a rule at the wrong place does nothing, or takes other settings from its SKUs.
     #[test]

@@ -49,7 +49,11 @@ pub(super) fn row(policy: &Policy) -> Vec<String> {
         .map(|_| by_channel(&policy.preorders, PreordersConfig::in_words));
     let stock =
         ahead.map_or_else(|| stock.clone(), |ahead| format!("{stock}; pre-orders: {ahead}"));
-    [line(&policy.sku), stock, buffers].into_iter().chain(bounds).collect()
+    let skus = match policy.skus.len() {
+        0 => line(&policy.sku),
+        selected => format!("{} ({selected} selected)", line(&policy.sku)),
+    };
+    [skus, stock, buffers].into_iter().chain(bounds).collect()
 }
 
 fn by_channel<T: Copy>(each: &Each<T>, text: impl Fn(T) -> String) -> String {

@@ -17,14 +17,15 @@ use std::collections::BTreeSet;
 
 use askama::Template;
 use serde::Deserialize;
+use types::limits::POLICY_SKUS_MAX;
 
 use super::{Route, channels};
 use crate::filters::{self, address};
-use crate::reply::{self, Outcome};
+use crate::reply::{self, Outcome, Rejection};
 use crate::visit::Visit;
 use client::calls;
 use model::export::ExportFilters;
-use model::page::ListPage;
+use model::page::{ListPage, PAGE_MAX};
 use model::report::StockTotals;
 use model::stock::{SkuFilters, StockDetails};
 
@@ -181,6 +182,33 @@ async fn list(visit: &Visit) -> Outcome {
     shops.retain(|shop| shop.erp.is_none() || shop.definition.pushes);
     let shops = shops.into_iter().map(|shop| shop.name).take(SHOPS_MAX).collect();
     reply::page("Stock", &StockPage { visit, wanted: params, shops, locations, skus })
+}
+
+/// The SKUs on all pages of a list. It stops once they are too many for a rule.
+pub(super) async fn listed_skus(visit: &Visit) -> Result<BTreeSet<String>, Rejection> {
+    let ExportFilters { search, location, only, archived } =
+        visit.input::<PageParams>()?.export_filters();
+    let mut filters = SkuFilters {
+        search,
+        location,
+        only,
+        limit: Some(PAGE_MAX),
+        archived,
+        ..SkuFilters::default()
+    };
+    let mut skus = BTreeSet::new();
+    loop {
+        let page = visit.fetch(calls::list_stock().query(&filters)).await?;
+        skus.extend(page.items.into_iter().map(|stock| stock.sku));
+        filters.cursor = page.next;
+        if filters.cursor.is_none() || skus.len() > POLICY_SKUS_MAX {
+            break;
+        }
+    }
+    if skus.is_empty() {
+        return Err(Rejection::new("No product is in this list."));
+    }
+    Ok(skus)
 }
 
 #[derive(Template)]

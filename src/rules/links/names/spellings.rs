@@ -3,6 +3,7 @@
 //! The first spelling is stored, and the others stand for it. So a channel or a script always gets back the name that it wrote.
 
 use alloc::string::{String, ToString};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use crate::Data;
@@ -76,7 +77,14 @@ impl Engine {
                 step: ChangeStep::Piece { rows: ChangeRows::Policies { policies, .. }, .. },
                 ..
             } => {
-                policies.iter_mut().map(|policy| &mut policy.sku).for_each(sku);
+                for policy in policies {
+                    sku(&mut policy.sku);
+                    let selected = policy.skus.iter().cloned().map(|mut name| {
+                        sku(&mut name);
+                        name
+                    });
+                    policy.skus = Arc::new(selected.collect());
+                }
             }
             Command::Seed { channels, locations, .. } => {
                 locations
