@@ -154,6 +154,7 @@ chapter("keep safety stock", async () => {
 });
 
 chapter("change stock", async () => {
+  await follow(/^Stock$/);
   await fill({ "On hand of APRON-LINEN": "+3", Reason: "Found" });
   await press("Save");
   await Promise.all([retail.shows({ "APRON-LINEN": 21 }), outlet.shows({ "APRON-LINEN": 19 })]);
@@ -209,6 +210,7 @@ chapter("add Odoo, and verify the result", async () => {
 });
 
 chapter("leave", async () => {
+  await follow(/^Stock$/);
   assert.match(await download("Export"), /^PK/);
   await follow("Home");
   assert.match(await download("Export"), /MUG-BLUE/);

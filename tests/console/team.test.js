@@ -54,6 +54,7 @@ task("Ann", "give a login", async () => {
 });
 
 task("Ben", "adjust by a difference, and nothing beyond the role", async () => {
+  await follow(/^Stock$/);
   await sees(page, "Orders Purchasing Counts Help");
   await fill({ "On hand of SIM-001": "50301234", Reason: "Found" });
   await press("Save");
@@ -69,6 +70,7 @@ task("Ben", "adjust by a difference, and nothing beyond the role", async () => {
 });
 
 task("Ann", "add a product", async () => {
+  await follow(/^Stock$/);
   await follow("Add a product");
   await fill({ SKU: "SIM-001", "Product name": "Blue mug", Barcode: BARCODE, "On hand": "7" });
   await press("Add the product");
@@ -80,6 +82,7 @@ task("Ann", "add a product", async () => {
 });
 
 task("Ann", "edit products together", async () => {
+  await follow(/^Stock$/);
   await click(field("Select all"));
   assert.deepEqual(await page.locator("th.shop").allInnerTexts(), ["shopify"]);
   await inspect(page, "stock-selected");
@@ -145,6 +148,7 @@ task("Ann", "add and test an outgoing webhook", async () => {
 });
 
 task("Ann", "add a second warehouse", async () => {
+  await follow(/^Stock$/);
   await follow("Locations");
   await fill({ "New location": "outlet" });
   await press("Add");
@@ -165,6 +169,7 @@ task("Ann", "order what runs out, and receive it", async () => {
 });
 
 task("Ben", "send a transfer", async () => {
+  await follow(/^Stock$/);
   await click(field("Select SIM-002"));
   await press("Transfer selected");
   await page.waitForURL("**/stock/transfer?*");

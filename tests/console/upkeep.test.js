@@ -46,6 +46,7 @@ task("Ann", "become the owner", async () => {
 });
 
 task("Ann", "read the help for a page", async () => {
+  await follow(/^Stock$/);
   await follow("Help");
   await page.getByRole("heading", { level: 1, name: "Change stock" }).waitFor();
   await follow("Count stock");
@@ -54,6 +55,7 @@ task("Ann", "read the help for a page", async () => {
 });
 
 task("Ann", "edit 30 products once, although the response is lost", async () => {
+  await follow(/^Stock$/);
   await click(field("Select all"));
   await press("Edit selected");
   await page.waitForURL("**/stock/edit?*");
@@ -71,6 +73,7 @@ task("Ann", "edit 30 products once, although the response is lost", async () => 
 });
 
 task("Ann", "add a product before the shop lists it", async () => {
+  await follow(/^Stock$/);
   await follow("Add a product");
   await fill({ SKU: "SIM-031", "Product name": "Blue mug", "On hand": "7" });
   await press("Add the product");
@@ -122,6 +125,7 @@ task("Ann", "receive the rest", async () => {
 });
 
 task("Ann", "go on after a restart, during which the shop sold", async () => {
+  await follow(/^Stock$/);
   await node.kill();
   shop.type("sell SIM-001 2");
   await shop.shows({ "SIM-001": 24 });

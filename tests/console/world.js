@@ -261,13 +261,13 @@ export function actAs(person) {
   page = people[person];
 }
 
-/** A test that begins on Stock and limits its clicks. Tasks build on each other, so a failure ends the file. */
+/** A test that begins on Home and limits its clicks. Tasks build on each other, so a failure ends the file. */
 export function task(person, name, steps, clicksMax = CLICKS_MAX) {
   test(`${person}: ${name}`, async (context) => {
     assert.ok(isOnTrack, "an earlier task has failed");
     [isOnTrack, clicks] = [false, 0];
     actAs(person);
-    await page.goto("stock");
+    await page.goto("overview");
     await steps();
     context.diagnostic(`clicks: ${clicks}`);
     assert.ok(clicks <= clicksMax, `${clicks} clicks`);
