@@ -72,9 +72,15 @@ fn element(text: &str) -> askama::Result<String> {
     Ok(format!("<bdi>{}</bdi>", escape(undirected(text), Html)?))
 }
 
+/// Cuts the middle out of a long name, because its end tells variants apart.
 fn shortened(name: &str) -> String {
-    let start = name.char_indices().nth(SHORT_LEN).and_then(|(end, _)| name.get(..end));
-    undirected(&start.map_or_else(|| name.into(), |start| format!("{start}…")))
+    let len = name.chars().count();
+    if len <= SHORT_LEN {
+        return undirected(name);
+    }
+    let start: String = name.chars().take(SHORT_LEN / 2).collect();
+    let end: String = name.chars().skip(len - SHORT_LEN / 4).collect();
+    undirected(&format!("{start}…{end}"))
 }
 
 /// `{{ units|n }}`: see [`grouped`].
@@ -95,7 +101,7 @@ pub(crate) fn text(text: impl Display, _: &dyn Values) -> askama::Result<Safe<St
     element(&text.to_string()).map(Safe)
 }
 
-/// `{{ name|short }}`: a name for a row, without its end if it is very long.
+/// `{{ name|short }}`: a name for a row, without its middle if it is very long.
 #[askama::filter_fn]
 pub(crate) fn short(name: impl Display, _: &dyn Values) -> askama::Result<String> {
     Ok(shortened(&name.to_string()))

@@ -24,6 +24,9 @@ pub struct Explained {
     pub sku: String,
     /// The channel's own id of the listing.
     pub listing: String,
+    /// The name of the listing in the channel's catalogue.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub listing_name: Option<String>,
     /// Other listings of the SKU on the channel.
     pub other_listings: Vec<String>,
     /// The location that the channel sells from; of a sum, the first one.

@@ -95,7 +95,7 @@ pub struct OrderDetails {
 pub struct OrderLineDetails {
     /// Null while no delivery named a SKU. The line then waits for a mapping.
     pub sku: Option<String>,
-    /// The name of the product.
+    /// The name of the product, or of the listing if the line has no SKU.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     /// The location that ships most of it.

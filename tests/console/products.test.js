@@ -100,6 +100,13 @@ test("an order names a SKU once, and a phone cuts off no column", async () => {
   }
 });
 
+test("a long name keeps its variant, and a listing keeps the shop's name", async () => {
+  await node.api("PUT", "/v1/skus/SIM-006", { name: `${"Beeswax candle ".repeat(8)}- Tall` });
+  await page.goto("stock/edit?sku=SIM-006");
+  await sees(page, /….* - Tall SIM-006/);
+  assert.match((await node.api("GET", "/v1/explain/shopify/SIM-006")).listing_name, /SIM-006/);
+});
+
 test("hundreds of products share one rule, which follows a rename", async () => {
   const movements = Array.from({ length: 200 }, (_, n) => ({ id: `bowl-${n}`, kind: "receipt", sku: `BOWL-${n}`, quantity: 1 }));
   await node.api("POST", "/v1/movements", { movements });

@@ -1,4 +1,4 @@
-// Promise: a merchant runs a week in the browser alone. Each task begins on Stock, needs at most six clicks, and is
+// Promise: a merchant runs a week in the browser alone. Each task begins on Home, needs at most six clicks, and is
 // judged by what the shops show.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -29,12 +29,14 @@ async function type(target, text) {
   await target.fill(text);
 }
 
-async function go(name, heading = name) {
+async function go(name) {
   await click(page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name }));
-  await page.getByRole("heading", { level: 1, name: heading }).waitFor();
+  await page.getByRole("heading", { level: 1, name }).waitFor();
+  await page.waitForLoadState();
 }
 
 async function find(code) {
+  await go("Stock");
   await type(role("searchbox"), code);
   await eventually(async () => assert.equal(await page.locator("tbody tr").count(), 1));
   await click(page.locator("tbody a").first());
@@ -50,7 +52,7 @@ function task(name, steps) {
   test(name, async (context) => {
     assert.ok(isOnTrack, "an earlier task has failed");
     isOnTrack = false;
-    await page.goto("stock");
+    await page.goto("overview");
     clicks = 0;
     await steps();
     context.diagnostic(`${name}: ${clicks} clicks`);
@@ -133,7 +135,7 @@ task("rename a SKU", async () => {
 
 task("receive 50 lines", async () => {
   const lines = Array.from({ length: 50 }, (_, line) => `${sku(11 + line)}\t24`).join("\n");
-  await go("Purchasing", "Receive");
+  await go("Purchasing");
   await type(field("Purchase order"), "PO-101");
   await type(field("List"), lines.replace("SIM-060", "SIM-60"));
   await click(role("button", "Show the differences"));
@@ -149,7 +151,7 @@ task("receive 50 lines", async () => {
 });
 
 task("receive a further delivery", async () => {
-  await go("Purchasing", "Receive");
+  await go("Purchasing");
   await click(role("link", "PO-101"));
   await type(field("List"), "SIM-011 24");
   await click(role("button", "Show the differences"));
@@ -183,6 +185,7 @@ task("count stock", async () => {
 });
 
 task("upload a file with unusual columns", async () => {
+  await go("Stock");
   await go("Changes");
   clicks += 3;
   await field("Upload a file").setInputFiles(file("wrong.csv", "SKU;Price;Left\nSIM-007;9;0\nSIM-008;9;0\n"));
@@ -194,6 +197,7 @@ task("upload a file with unusual columns", async () => {
 });
 
 task("undo a wrong import", async () => {
+  await go("Stock");
   await node.run("stock", "receive", "SIM-008", "5");
   await go("Changes");
   await click(role("link", "wrong.csv"));
@@ -204,6 +208,7 @@ task("undo a wrong import", async () => {
 });
 
 task("see what was oversold", async () => {
+  await go("Stock");
   await node.api("POST", "/v1/channels/ebay/pause");
   shopify.type("sell SIM-009 20");
   await has("SIM-009", "available", 0);
@@ -251,7 +256,7 @@ task("link a listing", async () => {
 });
 
 task("see the 10 SKUs that run out next", async () => {
-  await go("Purchasing", "Receive");
+  await go("Purchasing");
   await go("Reorder");
   await eventually(async () => {
     // Sales are first measured a minute after a listing is linked, by the cluster's time. Only a command moves that.

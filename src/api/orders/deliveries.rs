@@ -67,9 +67,13 @@ pub(crate) async fn order(
         } else {
             line.location.clone()
         };
+        let listed_name = || {
+            replica.state().entry_named(&channel, line.listing.as_deref()?)?.item.description.name
+        };
+        let name = sku.map_or_else(listed_name, |sku| data.description(sku).name);
         let line = OrderLineDetails {
             sku: sku.map(Into::into),
-            name: sku.and_then(|sku| data.description(sku).name),
+            name,
             location,
             locations,
             listing: line.listing.clone(),

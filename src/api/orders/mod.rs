@@ -308,7 +308,7 @@ pub(super) fn summary(data: &Data, order_id: &OrderId, order: &Order) -> OrderSu
             Some("its channel is removed: close it, or connect the shop again")
         }
         OrderStatus::Open if order.lines.values().any(|line| line.waits) => {
-            Some("a line has no SKU, so its units are still on sale: map its listing")
+            Some("a line has no SKU, so its units are still on sale: link its listing")
         }
         OrderStatus::WrittenOff => {
             Some("its units were not restocked: if they are on the shelf, count them")

@@ -37,7 +37,7 @@ async fn page(visit: &Visit) -> Outcome {
     let masters = Masters::of(visit, &locations).await?;
     let mut stocktakes = visit.fetch(calls::list_stocktakes()).await?.items;
     stocktakes.retain(|stocktake| stocktake.status == StocktakeStatus::Open);
-    reply::page("Count", &CountPage { visit, locations, masters, stocktakes })
+    reply::page("Counts", &CountPage { visit, locations, masters, stocktakes })
 }
 
 /// Answers `scan.js`.

@@ -113,7 +113,7 @@ async fn page(visit: &Visit) -> Outcome {
         orders,
         next_page,
     };
-    reply::page("Receive", &page)
+    reply::page("Purchasing", &page)
 }
 
 /// Sends an action on a document, and offers its undo.

@@ -5,6 +5,7 @@ mod reasons;
 use axum::extract::State;
 use state::allocation::policy::{Buffer, Policy, Preorders, RISK_DEFAULT_PPM};
 use state::allocation::{Allocation, Mode, Other, RaiseLimit};
+use state::links::names::ItemId;
 use state::listing::{Listing, ListingKey};
 use state::{Amount, Data, Id};
 
@@ -89,9 +90,10 @@ fn of(
     };
     let (lag_ms, lag_measured) = lag_of(data, channel);
     let level = data.level(sku, location).unwrap_or_default();
-    let compared = level.compared_with(channel);
+    let compared = level.compared_with(channel).map(|entry| (entry.on_hand, entry.since));
     let (not_raised, not_lowered) = (about.not_raised(&others), about.not_lowered());
     Ok(Explained {
+        listing_name: listing_name(data, channel, &listing),
         steps: about.steps(&others),
         off_sale: about.off_sale(&others),
         not_raised_codes: decode_optional(not_raised.as_deref()),
@@ -106,11 +108,7 @@ fn of(
         sent: listing.push.sent(),
         confirmed: listing.push.confirmed().map(timed),
         observed: listing.range.observed().map(timed),
-        told: listing
-            .range
-            .reported()
-            .or(compared.map(|entry| (entry.on_hand, entry.since)))
-            .map(timed),
+        told: listing.range.reported().or(compared).map(timed),
         exposure: data.exposure(channel, &listing),
         stale_since: listing.push.stale().map(|stale| rfc3339(stale.since)),
         deadline: listing.push.stale().map(|stale| rfc3339(stale.deadline)),
@@ -165,6 +163,11 @@ fn others(data: &Data, part: &str, sources: &[String], own: (&str, &ListingKey))
         }
     }
     all
+}
+
+fn listing_name(data: &Data, channel: &str, listing: &Listing) -> Option<String> {
+    let entry = data.catalogues.entries.get(&ItemId::new(channel, listing.spec.id.as_str()))?;
+    entry.get().item.description.name
 }
 
 /// The policy that applies to a SKU.

@@ -75,7 +75,7 @@ fn reasons(explained: &Explained, stock: &StockDetails, is_closed: bool) -> Vec<
         some(held, "held for unpaid orders, drafts or undecided edits"),
         some(step("kept").unwrap_or(0), "more from an undecided edit"),
         some(step("unshipped").unwrap_or(0), "that the shop may offer again when its orders ship"),
-        some(elsewhere, "more where this shop does not sell from"),
+        some(elsewhere, "more at locations that this shop does not use"),
     ];
     reasons.into_iter().flatten().collect()
 }
