@@ -10,12 +10,12 @@ use alloc::vec::Vec;
 
 use stored::changes::settings::{ChangedSetting, ChannelSetting, Setting};
 
-use crate::Reply;
 use crate::channel::Definition;
 use crate::command::SkuSettings;
 use crate::links::catalogue::{CatalogueRequest, LinkMode};
 use crate::locations::LocationKind;
 use crate::machine::{Engine, Work};
+use crate::{Millis, Reply};
 
 impl Engine {
     /// The current value of a setting; `None` if its channel or listing is gone.
@@ -157,6 +157,17 @@ impl Engine {
         }
     }
 
+    /// The start of the channel's current pause or closure, if the setting is one.
+    fn stopped_since(&self, setting: &Setting) -> Option<Millis> {
+        let Setting::Channel(name, value) = setting else { return None };
+        let channel = self.data.channels.get(name)?;
+        match value {
+            ChannelSetting::Pause(Some(_)) => channel.paused.as_ref().map(|paused| paused.since),
+            ChannelSetting::Closed { .. } => channel.closed.map(|closure| closure.since),
+            _ => None,
+        }
+    }
+
     pub(super) fn undo_setting(
         &mut self,
         work: &mut Work,
@@ -169,8 +180,12 @@ impl Engine {
         {
             return Err(format!("the channel {name:?} was removed"));
         }
+        // A later pause or closure can have the same value.
+        let is_renewed = self.stopped_since(&setting.after).is_some_and(|since| since > made_at);
         match self.current_setting(&setting.after) {
-            Some(value) if value == setting.after => self.write_setting(work, setting.before),
+            Some(value) if value == setting.after && !is_renewed => {
+                self.write_setting(work, setting.before)
+            }
             Some(value) if value == setting.before => Ok(()),
             _ => Err(format!("{}: it was changed since", subject(&setting.after))),
         }

@@ -248,6 +248,33 @@ fn a_setting_is_restored_unless_it_was_changed_again() {
     assert_eq!(node.state.data().channels["shop"].paused.as_ref().unwrap().reason, "repair");
 }
 
+// The undo of last month's holiday would put a shop on sale that was stopped again today.
+#[test]
+fn an_undo_keeps_a_later_stop_with_the_same_value() {
+    let channel = || String::from("shop");
+    for (stop, start) in [
+        (
+            Command::CloseChannel { channel: channel(), until: None },
+            Command::OpenChannel { channel: channel() },
+        ),
+        (
+            Command::Pause { channel: channel(), reason: "holiday".into(), for_ms: None },
+            Command::Resume { channel: channel(), owner: false },
+        ),
+    ] {
+        let mut node = ledger();
+        let earlier = set(&mut node, stop.clone());
+        node.apply(start);
+        node.now += 1_000;
+        let later = set(&mut node, stop);
+        for (change, is_stopped) in [(earlier, true), (later, false)] {
+            undo(&mut node, change);
+            let record = &node.state.data().channels["shop"];
+            assert_eq!(record.closed.is_some() || record.paused.is_some(), is_stopped);
+        }
+    }
+}
+
 // A wrong listing id would have to be looked up in the shop again.
 #[test]
 fn listings_backorders_and_quotas_are_undone() {
