@@ -324,6 +324,11 @@ impl Visit {
         (call.method() != Method::GET).then(|| format!("console-{}-{}", self.once, number()))
     }
 
+    /// The number of keyed writes that this request has sent.
+    pub(crate) fn writes(&self) -> u32 {
+        self.changes.load(Ordering::Relaxed)
+    }
+
     /// Calls the API.
     pub(crate) fn fetch<T: DeserializeOwned>(
         &self,

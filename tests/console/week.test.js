@@ -235,6 +235,7 @@ task("pause for a holiday", async () => {
   await click(role("button", "Stop selling in these shops"));
   await bothShow({ "SIM-010": 0, "SIM-060": 0 });
   await click(role("button", "Undo"));
+  await sees(page, "Undone: Stopped selling");
   await bothShow({ "SIM-010": 20, "SIM-060": 44 });
 });
 

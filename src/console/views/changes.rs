@@ -35,14 +35,19 @@ pub(super) fn undoable(done: Done, change: Option<u64>) -> Done {
 
 /// Offers the undo of the change that an action's requests have made. A failed lookup does not fail the action.
 pub(crate) async fn with_undo(visit: &Visit, reply: Reply) -> Reply {
-    match reply {
-        Reply::Done(done) if !done.has_offer() => {
-            let call = calls::get_change(&format!("key:{}", visit.once()));
-            let change = visit.fetch(call).await.ok().filter(|change| change.undo_until.is_some());
-            undoable(done, change.map(|change| change.id)).into()
+    let Reply::Done(done) = reply else { return reply };
+    let call = calls::get_change(&format!("key:{}", visit.once()));
+    let change = visit.fetch(call).await.ok().filter(|change| change.undo_until.is_some());
+    let offered = change.filter(|change| {
+        if change.kind == ChangeType::Settings {
+            // Unlike a view's opposite action, the undo restores the earlier values. A setting that
+            // is only one step of its form, such as the kind of a new feed's location, gets no offer.
+            done.has_offer() || change.rows >= u64::from(visit.writes())
+        } else {
+            !done.has_offer()
         }
-        reply => reply,
-    }
+    });
+    undoable(done, offered.map(|change| change.id)).into()
 }
 
 /// A link from a movement to its change.
