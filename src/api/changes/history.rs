@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use axum::extract::{FromRequestParts as _, Query, RawPathParams, Request};
 use axum::http::request::Parts;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use state::changes::{ActionName, ActionRequest, ChangeKind, Permanence, Setting};
@@ -43,6 +43,11 @@ tokio::task_local! {
 /// Handles a writing request that has a change key.
 pub(crate) async fn handle(route: &'static Route, request: Request, admin: AdminApi) -> Response {
     let (mut parts, body) = request.into_parts();
+    if route.scope.is_some()
+        && let Err(problem) = admin.action_key(&parts.headers)
+    {
+        return problem.into_response();
+    }
     let action = action_of(route, &mut parts, &admin).await;
     let handler = (route.handler)(Request::from_parts(parts, body), admin.clone());
     let Some(action) = action.map(Arc::new) else { return handler.await };

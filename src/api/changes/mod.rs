@@ -3,7 +3,7 @@
 mod actions;
 pub(super) mod history;
 pub(super) mod live;
-mod operations;
+pub(super) mod operations;
 pub(super) mod preview;
 
 use axum::Extension;

@@ -84,6 +84,15 @@ const NAMED: &[(&str, &str, Option<Permanence>)] = &[
     ("former_disk_destroyed", "Wrote off the former disk of node {id}", Some(Performed)),
 ];
 
+/// The operations that a change key makes a change, which their rules name.
+const NAMED_BY_RULES: &str = "book_movements put_sku rename_sku merge_sku archive_sku \
+    unarchive_sku unlink_listings close_order take_return";
+
+/// Returns true if a `Change-Key` has an effect on an operation.
+pub(crate) fn takes_change_key(operation: &str) -> bool {
+    named(operation).is_some() || NAMED_BY_RULES.split(' ').any(|id| id == operation)
+}
+
 /// The name of an operation, and the reason why it has no undo.
 pub(super) fn named(operation: &str) -> Option<(&'static str, Option<Permanence>)> {
     NAMED.iter().find(|(id, ..)| *id == operation).map(|&(_, name, reason)| (name, reason))
@@ -103,12 +112,12 @@ mod tests {
     use super::*;
 
     const UNNAMED: &[&str] = &[
-        // Their rules make a change, or mark one as undone.
-        "make_channel_live undo_change put_policies give_channel_share unlink_listings \
+        NAMED_BY_RULES,
+        // They make a change without a key, or mark one as undone.
+        "make_channel_live undo_change put_policies give_channel_share \
          link_listings send_feed_file accept_feed_file receive_incoming import_stock \
          import_products import_receipt import_listings import_skus import_kits apply_stocktake \
-         close_order take_return act_on_document rename_sku merge_sku archive_sku unarchive_sku \
-         book_movements put_sku",
+         act_on_document",
         // They only read, check or test.
         "read_layout read_catalogue reconcile_channel start_audits send_test_message \
          test_endpoint build_snapshot",

@@ -263,8 +263,7 @@ pub(crate) async fn read(
 
 /// Removes the links of listings, all or none. They do not link themselves again.
 #[utoipa::path(post, path = "/v1/channels/{channel}/unlink", operation_id = "unlink_listings",
-    tag = "mapping", params(("channel" = String, Path),
-        ("Change-Key" = Option<String>, Header, description = "Makes your requests with this key one change")),
+    tag = "mapping", params(("channel" = String, Path)),
     request_body = Unlinks,
     responses((status = 200, body = CatalogueDetails), (status = 404, body = Problem), (status = 422, body = Problem)))]
 pub(crate) async fn unlink(

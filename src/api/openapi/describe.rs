@@ -1,11 +1,12 @@
 //! The `OpenAPI` document: the handlers' descriptions, and what is common to all of them.
 
 use utoipa::OpenApi;
-use utoipa::openapi::path::{Operation, ParameterIn, PathItem};
+use utoipa::openapi::path::{Operation, Parameter, ParameterBuilder, ParameterIn, PathItem};
 use utoipa::openapi::response::{Response, Responses};
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement, SecurityScheme};
-use utoipa::openapi::{Content, Ref, RefOr, Schema};
+use utoipa::openapi::{Content, Object, Ref, RefOr, Required, Schema, Type};
 
+use crate::changes::operations::takes_change_key;
 use crate::http::access::token_scope;
 use config::Scope;
 use model::Named as _;
@@ -38,7 +39,7 @@ pub(crate) fn base() -> utoipa::openapi::OpenApi {
 }
 
 /// Adds what the handlers do not list themselves: the scope, the responses of the token check and of the request's parsing,
-/// and a text for every status.
+/// the header `Change-Key`, and a text for every status.
 pub(crate) fn complete(api: &mut utoipa::openapi::OpenApi, scope: Option<Scope>) {
     for operation in api.paths.paths.values_mut().flat_map(operations) {
         if let Some(scope) = scope {
@@ -48,12 +49,25 @@ pub(crate) fn complete(api: &mut utoipa::openapi::OpenApi, scope: Option<Scope>)
             let required = |scope| SecurityRequirement::new("token", [token_scope(scope).name()]);
             operation.security = Some(scopes.map(required).collect());
         }
+        if operation.operation_id.as_deref().is_some_and(takes_change_key) {
+            operation.parameters.get_or_insert_default().push(RefOr::T(change_key()));
+        }
         for status in implied(operation, scope) {
             let responses = &mut operation.responses.responses;
             responses.entry(status.into()).or_insert_with(|| RefOr::T(problem()));
         }
         describe(&mut operation.responses);
     }
+}
+
+fn change_key() -> Parameter {
+    ParameterBuilder::new()
+        .name("Change-Key")
+        .parameter_in(ParameterIn::Header)
+        .required(Required::False)
+        .description(Some("Lists the request as a change. Undoable requests with one key share it"))
+        .schema(Some(Object::with_type(Type::String)))
+        .build()
 }
 
 /// The operations of a path.

@@ -91,6 +91,10 @@ fn the_description_is_whole() {
     }
     let close = &api["paths"]["/v1/orders/{channel}/{order}/close"]["post"];
     assert_eq!(close["security"][0]["token"][0], "write");
+    for operation in [close, &api["paths"]["/v1/locations"]["put"]] {
+        let parameters = operation["parameters"].as_array().unwrap();
+        assert_eq!(parameters.iter().filter(|one| one["name"] == "Change-Key").count(), 1);
+    }
     let order = &close["responses"]["200"]["content"]["application/json"]["example"];
     assert_eq!([&order["status"], &order["skus"][0]], ["closed", "MUG-01"], "{order}");
     let body = &api["paths"]["/cluster/init"]["post"]["requestBody"];

@@ -400,8 +400,7 @@ async fn with_waits(
 #[utoipa::path(post, path = "/v1/orders/{channel}/{order}/close", operation_id = "close_order",
     tag = "deliveries", request_body = OrderClosing,
     params(("channel" = String, Path), ("order" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters"),
-        ("Change-Key" = Option<String>, Header, description = "Makes your requests with this key one change")),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
     responses((status = 200, body = OrderSummary), (status = 400, body = Problem), (status = 404, body = Problem),
         (status = 422, description = "it has no open units", body = Problem)))]
 pub(super) async fn close(

@@ -60,8 +60,7 @@ pub(super) async fn list(
 #[utoipa::path(post, path = "/v1/orders/{channel}/{order}/returns", operation_id = "take_return", tag = "deliveries",
     request_body = ReturnRequest,
     params(("channel" = String, Path), ("order" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters"),
-        ("Change-Key" = Option<String>, Header, description = "Makes your requests with this key one change")),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
     responses((status = 200, body = ListPage<ReturnDetails>), (status = 422, description = "More than was shipped", body = Problem)))]
 pub(super) async fn take(
     State(admin): State<AdminApi>,

@@ -58,8 +58,7 @@ impl AdminApi {
 /// Its stock, orders, reservations, kits, listings, policy and history follow. The old name stands for the new one until
 /// another SKU is renamed to it.
 #[utoipa::path(post, path = "/v1/skus/{sku}/rename", operation_id = "rename_sku", tag = "mapping",
-    params(("sku" = String, Path), ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters"),
-        ("Change-Key" = Option<String>, Header, description = "Makes your requests with this key one change")),
+    params(("sku" = String, Path), ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
     request_body = RenameRequest,
     responses((status = 200, body = StockDetails), (status = 404, body = Problem),
         (status = 422, description = "It cannot be renamed, and nothing was changed", body = Problem)))]
@@ -77,8 +76,7 @@ pub(crate) async fn rename(
 /// The other SKU gets its stock, orders, reservations, listings and history, and takes its place in kits. The old name
 /// stands for the other SKU.
 #[utoipa::path(post, path = "/v1/skus/{sku}/merge", operation_id = "merge_sku", tag = "mapping",
-    params(("sku" = String, Path), ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters"),
-        ("Change-Key" = Option<String>, Header, description = "Makes your requests with this key one change")),
+    params(("sku" = String, Path), ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
     request_body = MergeRequest,
     responses((status = 200, body = StockDetails), (status = 404, body = Problem),
         (status = 422, description = "They cannot be merged, and nothing was changed", body = Problem)))]
@@ -93,8 +91,7 @@ pub(crate) async fn merge(
 
 /// Archives a SKU: its listings go to 0, it cannot be reserved, and lists hide it. Its sales are still recorded.
 #[utoipa::path(post, path = "/v1/skus/{sku}/archive", operation_id = "archive_sku", tag = "mapping",
-    params(("sku" = String, Path),
-        ("Change-Key" = Option<String>, Header, description = "Makes your requests with this key one change")),
+    params(("sku" = String, Path)),
     responses((status = 200, body = StockDetails), (status = 404, body = Problem),
         (status = 422, description = "A kit sells it, or it has quotas", body = Problem)))]
 pub(crate) async fn archive(
@@ -107,8 +104,7 @@ pub(crate) async fn archive(
 
 /// Offers an archived SKU again.
 #[utoipa::path(post, path = "/v1/skus/{sku}/unarchive", operation_id = "unarchive_sku", tag = "mapping",
-    params(("sku" = String, Path),
-        ("Change-Key" = Option<String>, Header, description = "Makes your requests with this key one change")),
+    params(("sku" = String, Path)),
     responses((status = 200, body = StockDetails), (status = 404, body = Problem)))]
 pub(crate) async fn unarchive(
     State(admin): State<AdminApi>,

@@ -33,8 +33,7 @@ const ID_REUSED: &str = "another movement with this id was applied";
 /// With an `Idempotency-Key`, the whole first response is repeated for 24 hours.
 #[utoipa::path(post, path = "/v1/movements", operation_id = "book_movements",
     tag = "stock", request_body = MovementsRequest,
-    params(MovementsQuery, ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters"),
-        ("Change-Key" = Option<String>, Header, description = "Makes your requests with this key one change")),
+    params(MovementsQuery, ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
     responses((status = 200, body = MovementResults), (status = 400, body = Problem),
         (status = 409, description = "atomic, and one was refused", body = MovementResults),
         (status = 422, description = "the key was used with another body; or `implausible`, with `unless_large`", body = Problem)))]

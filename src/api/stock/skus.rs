@@ -161,8 +161,7 @@ pub(crate) struct Left {
 ///
 /// From now on, quantities are pushed to its listings.
 #[utoipa::path(put, path = "/v1/skus/{sku}", operation_id = "put_sku",
-    tag = "mapping", params(("sku" = String, Path), Left,
-        ("Change-Key" = Option<String>, Header, description = "Makes your requests with this key one change")),
+    tag = "mapping", params(("sku" = String, Path), Left),
     request_body = SkuDefinition, responses((status = 200, body = SkuDefinition), (status = 422, body = Problem)))]
 pub(crate) async fn put(
     State(admin): State<AdminApi>,

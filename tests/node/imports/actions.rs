@@ -35,6 +35,9 @@ async fn commands_and_keyed_requests_are_changes() {
         let response = node.api("POST", "/v1/movements", &headers, receipt(id).to_string()).await;
         assert_eq!(response.unwrap().status, status);
     }
+    let headers = [("authorization", token.as_str()), ("change-key", long.as_str())];
+    let open = format!("/v1/channels/{CHANNEL}/open");
+    assert_eq!(node.api("POST", &open, &headers, String::new()).await.unwrap().status, 400);
     assert_eq!(node.get("/v1/changes/key:k").await["rows"], 2);
     assert_eq!(node.post("/v1/changes/key:other/undo", &json!({})).await.status, 404);
     assert_eq!(node.post("/v1/changes/key:k/undo", &json!({})).await.status, 200);
