@@ -124,3 +124,13 @@ test("hundreds of products share one rule, which follows a rename", async () => 
   const tooMany = { sku: "All", mode: "shared", skus: Array.from({ length: 5001 }, (_, n) => `${n}`) };
   await assert.rejects(node.api("PUT", "/v1/policies", { policies: [tooMany] }), /may select 5000 products/);
 });
+
+test("an unlinked order line has the name of its listing", async () => {
+  await (await Shop.start("woocommerce", "--untidy")).connect(node);
+  await eventually(async () => {
+    const { items } = await node.api("GET", "/v1/orders?channel=woocommerce");
+    const { order } = items.find(({ note }) => /link its listing/.test(note));
+    await page.goto(`orders/order?channel=woocommerce&order=${order}`);
+    assert.match((await texts("#lines tbody th")).join(), /SIM-00\d Not linked to a SKU/);
+  });
+});
