@@ -147,6 +147,12 @@ pub enum Buffer {
 }
 
 impl Policy {
+    /// Returns true if its selection has a SKU. A SKU that was created later may encode its accents differently.
+    #[must_use]
+    pub fn selects(&self, sku: &str) -> bool {
+        self.skus.contains(sku) || !sku.is_ascii() && self.skus.contains(&*composed(sku))
+    }
+
     /// The channels that it names.
     pub fn channels(&self) -> impl Iterator<Item = &str> {
         let weighed = match &self.weights {
@@ -333,7 +339,9 @@ mod tests {
     fn what_cannot_be_meant_is_named() {
         // A policy that gives nobody anything, or more than there is, must not be committed.
         let weights = |weight| Weights::Fixed([("shop".to_string(), weight)].into());
-        let good = Policy { weights: weights(40), ..Policy::default() };
+        let skus = Arc::new(BTreeSet::from([String::from("CAF\u{c9}")]));
+        let good = Policy { weights: weights(40), skus, ..Policy::default() };
+        assert!(good.selects("CAFE\u{301}") && !good.selects("CAFE"));
         assert_eq!(good.check(), Ok(()));
         for (bad, what) in [
             (Policy { weights: weights(0), ..good.clone() }, "weights"),

@@ -121,6 +121,7 @@ test("hundreds of products share one rule, which follows a rename", async () => 
   await node.run("sku", "rename", "SIM-004", "SAND");
   const [{ skus }] = (await node.api("GET", "/v1/policies")).policies;
   assert.deepEqual(skus.slice(-2), ["SAND", "SIM-005"]);
+  assert.deepEqual((await node.api("GET", "/v1/explain/shopify/SAND")).policy.policy.skus, ["SAND"]);
   const tooMany = { sku: "All", mode: "shared", skus: Array.from({ length: 5001 }, (_, n) => `${n}`) };
   await assert.rejects(node.api("PUT", "/v1/policies", { policies: [tooMany] }), /may select 5000 products/);
 });

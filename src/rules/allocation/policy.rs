@@ -14,7 +14,7 @@ impl Data {
     #[must_use]
     pub fn applies(&self, policy: &Policy, sku: &str) -> bool {
         if !policy.skus.is_empty() {
-            return policy.skus.contains(sku);
+            return policy.selects(sku);
         }
         if self.before_0_4() {
             return matches(&policy.sku, sku);

@@ -170,10 +170,14 @@ fn listing_name(data: &Data, channel: &str, listing: &Listing) -> Option<String>
     entry.get().item.description.name
 }
 
-/// The policy that applies to a SKU.
+/// The policy that applies to a SKU. A selection, which may have thousands of SKUs, lists only this one.
 fn matched(data: &Data, sku: &str) -> Result<Option<Matched>, Problem> {
     let Some((place, policy)) = of_sku(data, sku) else { return Ok(None) };
-    let policy = serde_json::value::to_raw_value(&config::PolicyConfig::from(policy));
+    let mut shown = config::PolicyConfig::from(policy);
+    if !shown.skus.is_empty() {
+        shown.skus = vec![sku.into()];
+    }
+    let policy = serde_json::value::to_raw_value(&shown);
     let policy = policy.map_err(|error| Problem::internal(error.to_string()))?;
     Ok(Some(Matched { place, version: data.policies_version, policy }))
 }
