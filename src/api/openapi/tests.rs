@@ -103,6 +103,19 @@ fn the_description_is_whole() {
     assert_eq!(leader["name"], "leader", "{leader}");
 }
 
+// Two schemas with one name would be merged.
+#[test]
+fn an_added_schema_has_only_its_own_fields() {
+    let api = description();
+    let additions: Value = serde_json::from_str(include_str!("additions.json")).unwrap();
+    let fields = |schema: &Value| schema["properties"].as_object().map(serde_json::Map::len);
+    for (name, added) in additions["components"]["schemas"].as_object().unwrap() {
+        if added.get("type").is_some() {
+            assert_eq!(fields(&api["components"]["schemas"][name]), fields(added), "{name}");
+        }
+    }
+}
+
 // A renamed field would lose its constraints, and a renamed operation its tag.
 #[test]
 fn each_constraint_and_tag_finds_its_place() {
