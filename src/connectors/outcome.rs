@@ -122,7 +122,7 @@ pub trait QuantityApi: Send + Sync + 'static {
 pub type ListingReading = Result<i64, String>;
 
 /// The reason for a listing that a reading leaves out.
-pub const NOT_KNOWN: &str = "the channel does not know this listing";
+pub const NOT_KNOWN: &str = types::errors::ErrorCode::ListingNotKnown.text();
 
 /// The limits of a channel's calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -254,13 +254,13 @@ impl RowOutcome {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PushError {
     /// Too many calls. The channel says how long to wait.
-    #[error("the channel limits the rate; wait {wait_ms} ms")]
+    #[error("the shop limits the rate; wait {wait_ms} ms")]
     Limited {
         /// Milliseconds.
         wait_ms: u64,
     },
     /// The channel is down for a while, as for maintenance, and did nothing.
-    #[error("the channel is unavailable, as during maintenance; wait {wait_ms} ms")]
+    #[error("the shop is unavailable, as during maintenance; wait {wait_ms} ms")]
     Unavailable {
         /// Milliseconds, [`OUTAGE_PAUSE_MS_MAX`](crate::api::OUTAGE_PAUSE_MS_MAX) at most.
         wait_ms: u64,

@@ -29,7 +29,7 @@ fn each_code_is_decoded_and_worded_without_commands() {
         assert!(found[0].parameters.values().all(|value| value == "7"), "{found:?}");
         let words = shown(&text);
         assert!(words.starts_with("MUG: ") && words.ends_with(" (since today)"), "{text}: {words}");
-        for technical in ["`", "_", "--", "stockraft ", " kit", " book"] {
+        for technical in ["`", "_", "--", "stockraft ", " kit", " book", " channel", " ledger"] {
             assert!(!words.contains(technical), "{words}");
         }
     }

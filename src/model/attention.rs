@@ -233,7 +233,7 @@ impl AttentionItem {
     fn filled(&self, template: &str, number: fn(&str) -> String) -> Option<String> {
         let shown = |name: &str| {
             let value = self.parameters.get(name)?;
-            let is_id = matches!(name, "listing" | "leaving" | "place");
+            let is_id = matches!(name, "listing" | "place");
             Some(if is_id { short_id(value).to_owned() } else { value.clone() })
         };
         fill(template, &shown, number)

@@ -207,7 +207,7 @@ impl<'a> Times<'a> {
             let fixed = offset(&name.to_lowercase()).map(Offset::to_time_zone);
             fixed.or_else(|| TimeZone::get(name).ok()).ok_or_else(|| {
                 format!(
-                    "time_zone: this node does not know {}; write an offset, such as +01:00",
+                    "time_zone: this server does not know {}; write an offset, such as +01:00",
                     quoted(name)
                 )
             })?

@@ -1,5 +1,5 @@
 // Promise: a team runs its second week in the browser, from the link that the first start prints. Each task begins on
-// Stock, needs at most six clicks, and is judged by what the shop shows. The rarer tasks are in upkeep.test.js.
+// Home, needs at most six clicks, and is judged by what the shop shows. The rarer tasks are in upkeep.test.js.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -222,6 +222,9 @@ task("Ann", "add a supplier's feed", async () => {
   await fill({ "Feed name": "acme", "URL of the file": `http://${host(supplier)}/moved` });
   await click(page.getByLabel("Allow private redirects"));
   await press("Add the feed");
+  await sees(page, "The feed is added.");
+  // An undo would only turn the supplier's stock into the merchant's own.
+  assert.equal(await page.getByRole("button", { name: "Undo" }).count(), 0);
   await eventually(async () => assert.equal(await level("SIM-006", "acme"), 500));
   await inspect(page, "feeds");
   assert.equal((await node.api("GET", "/v1/stock/SIM-006")).sellable, 0);

@@ -282,7 +282,7 @@ mod tests {
         all.push(Condition::quantity_too_high("b", "MUG", 1, 5, 4, "refused", "Fix it."));
         let mut found = findings(&Data::default(), &all);
         for shop in ["a", "b"] {
-            let make = |number: usize| Some(Condition::push_refused(shop, number, ""));
+            let make = |number: usize| Some(Condition::push_refused(shop, number, "", ""));
             found.add_many(
                 Code::PushRefused,
                 100,

@@ -174,7 +174,7 @@ mod tests {
         let list = |data: &Data, listings: usize| {
             let mut found = Findings::new(ITEMS_MAX, data);
             for number in 0..listings {
-                found.add(Condition::push_refused("shop", number, "").keyed(number));
+                found.add(Condition::push_refused("shop", number, "", "").keyed(number));
             }
             found.into_list()
         };

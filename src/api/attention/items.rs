@@ -254,7 +254,8 @@ mod tests {
     #[test]
     fn a_name_stays_text() {
         let sku = "<{channel}> 5' $(x)";
-        let item = item(Condition::push_refused("shop", sku, "").sku(sku));
+        let item = item(Condition::push_refused("shop", sku, "4711", "Mug").sku(sku));
+        assert!(item.cure.contains("The listing of Mug is being removed"), "{}", item.cure);
         assert_eq!(item.text, format!("shop refuses the quantity of {sku}."));
         assert_eq!(
             item.command().unwrap(),

@@ -161,8 +161,13 @@ impl<'a> ShopCheck<'a> {
         let key = |(_, known_as): &Waiting<'_>| format!("{name}/{known_as}");
         let make = |(since, known_as): Waiting<'_>| {
             let (listing, sku) = (data.listing(name, known_as)?, sku_of(known_as));
-            let leaving = if listing.removing { listing.spec.id.as_str() } else { "" };
-            let refused = Condition::push_refused(name, product(data, sku), leaving);
+            let title = product(data, sku);
+            let (leaving, leaving_name) = if listing.removing {
+                (listing.spec.id.as_str(), title.as_str())
+            } else {
+                ("", "")
+            };
+            let refused = Condition::push_refused(name, &title, leaving, leaving_name);
             Some(refused.sku(sku).since(since).reason(listing.push.error().map(String::from)))
         };
         self.found.add_many(Code::PushRefused, failures.count(name), failures.of(name), key, make);

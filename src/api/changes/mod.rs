@@ -86,7 +86,7 @@ pub(super) fn rejection(reply: Reply) -> Result<Reply, Problem> {
 impl AdminApi {
     /// Responds as release 0.2 does, while a member may still run that.
     pub(super) fn check_has_changes(&self) -> Result<(), Problem> {
-        let reason = "changes and feeds exist once the cluster is founded, and all its nodes run release 0.3";
+        let reason = "changes and feeds exist once the cluster is founded, and all its servers run release 0.3";
         let has_them = !self.read().state().before_0_3();
         if has_them { Ok(()) } else { Err(Problem::missing(reason.into())) }
     }

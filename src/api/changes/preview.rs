@@ -146,7 +146,7 @@ impl Rehearsal {
                 && self.before.channels.get(*name).is_some_and(|channel| !channel.definition.shadow)
         });
         let shadowed = shadowed.map(|(name, _)| {
-            format!("{name} goes back into shadow mode, and keeps the quantities that it shows now")
+            format!("{name} is only watched again, and keeps the quantities that it shows now")
         });
         Preview { sample, summary: shadowed.unwrap_or(preview.summary), ..preview }
     }

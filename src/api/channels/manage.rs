@@ -86,7 +86,7 @@ pub(crate) async fn edit(
     if edit.fetches == Some(true)
         && admin.config.channel(&name).is_none_or(|channel| channel.api.is_none())
     {
-        return Err(wrong("fetches: the config file of this node names no api for it".into()));
+        return Err(wrong("fetches: the config file of this server names no api for it".into()));
     }
     locations::check_sum(&admin, edit.sells_from.as_deref().unwrap_or_default()).await?;
     let edits = edit.edits.as_ref().map(channels::drifts::mode).transpose()?;

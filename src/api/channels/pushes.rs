@@ -112,7 +112,7 @@ pub(crate) async fn switch(
     if pushes && admin.config.channel(&name).is_none_or(|channel| channel.api.is_none()) {
         return Err(Problem::unprocessable(
             "no_api",
-            "the config file of this node names no api for it",
+            "the config file of this server names no api for it",
         ));
     }
     let switch = |definition: &mut Definition| {

@@ -37,10 +37,8 @@ pub(super) fn sku(data: &Data, cell: &str, reading: &mut Reading) -> Result<Stri
         return Err(format!("sku: between 1 and {NAME_LEN_MAX} bytes"));
     }
     if let Some(twin) = data.names.spaced().get(sku).filter(|spaced| spaced.has_twin) {
-        reading.assume(format!(
-            "{sku:?} and {:?} are two SKUs of the ledger: count the second to 0",
-            twin.sku
-        ));
+        reading
+            .assume(format!("{sku:?} and {:?} are two SKUs here: count the second to 0", twin.sku));
     }
     let digits = without_decimals(sku).unwrap_or(sku);
     if data.stock.get(sku).is_none() && digits.bytes().all(|byte| byte.is_ascii_digit()) {

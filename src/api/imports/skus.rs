@@ -118,10 +118,11 @@ pub(super) fn described(
     let (shared, mut skus) = (shared_names(&rows), SkuRows::default());
     for mut row in rows {
         if lacks(4) && row.low_at.take().or(row.cost.take()).is_some() {
-            reading.assume("costs and reorder points are left out until all nodes run 0.4".into());
+            reading
+                .assume("costs and reorder points are left out until all servers run 0.4".into());
         }
         if lacks(5) && row.is_discontinued.take() == Some(true) {
-            reading.assume("no SKU is discontinued until all nodes run 0.5".into());
+            reading.assume("no SKU is discontinued until all servers run 0.5".into());
         }
         let name = &mut row.description.name;
         let is_label = match row.name_role {

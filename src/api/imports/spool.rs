@@ -103,5 +103,5 @@ async fn append(config: &Config, file: Option<File>, bytes: Vec<u8>) -> Result<F
 }
 
 fn no_room(error: &io::Error) -> Problem {
-    Problem::too_large(format!("this node has no room for the file: {error}; split it"))
+    Problem::too_large(format!("this server has no room for the file: {error}; split it"))
 }

@@ -57,7 +57,7 @@ async fn sheets(bytes: &[u8]) -> Result<Vec<Sheet>, String> {
     let output = timeout(WORKBOOK_TIMEOUT, converted).await;
     let output = output.map_err(|_| format!("this workbook takes too long to read; {fix}"))?;
     let output =
-        output.map_err(|error| format!("this node cannot read workbooks: {error}; {fix}"))?;
+        output.map_err(|error| format!("this server cannot read workbooks: {error}; {fix}"))?;
     match output.status.code() {
         Some(0) => {}
         Some(_) => return Err(String::from_utf8_lossy(&output.stderr).trim().into()),

@@ -305,7 +305,7 @@ pub(super) fn summary(data: &Data, order_id: &OrderId, order: &Order) -> OrderSu
             Some("the shop gave its number to another order, and no longer knows it: close it")
         }
         OrderStatus::Open if data.is_orphan(order_id, order) => {
-            Some("its channel is removed: close it, or connect the shop again")
+            Some("its shop is removed: close it, or connect the shop again")
         }
         OrderStatus::Open if order.lines.values().any(|line| line.waits) => {
             Some("a line has no SKU, so its units are still on sale: link its listing")

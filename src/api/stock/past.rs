@@ -24,7 +24,7 @@ pub(crate) fn moment(text: &str) -> Result<u64, Problem> {
         Problem::unprocessable("invalid", format!("at: {reason} (a + is written as %2B)"))
     })?;
     if at > clock::now_ms() {
-        let reason = format!("at: {text:?} has not come yet by this node's clock");
+        let reason = format!("at: {text:?} has not come yet by this server's clock");
         return Err(Problem::unprocessable("invalid", reason));
     }
     Ok(at)

@@ -67,13 +67,13 @@ pub enum ApiError {
     #[error("nothing is found at this address{}", .0.as_ref().map(|why| format!(": {why}")).unwrap_or_default())]
     NotFound(Option<String>),
     /// Too many calls. Do not retry before the wait is over.
-    #[error("the channel limits the rate; wait {wait_ms} ms")]
+    #[error("the shop limits the rate; wait {wait_ms} ms")]
     Limited {
         /// Milliseconds, a minute at most.
         wait_ms: u64,
     },
     /// The channel is down for a while, as for maintenance, and did nothing.
-    #[error("the channel is unavailable, as during maintenance; wait {wait_ms} ms")]
+    #[error("the shop is unavailable, as during maintenance; wait {wait_ms} ms")]
     Unavailable {
         /// Milliseconds, [`OUTAGE_PAUSE_MS_MAX`] at most.
         wait_ms: u64,

@@ -156,7 +156,7 @@ impl Examination {
             ApiError::Unauthorised(_) => rights,
             ApiError::Limited { .. } | ApiError::Unavailable { .. } => "Try again in a minute",
             ApiError::Unreachable(_) => {
-                "Check the address, and that this node can reach it. Then try again"
+                "Check the address, and that this server can reach it. Then try again"
             }
             // Its text has the cure.
             ApiError::Unusable(_) => "",

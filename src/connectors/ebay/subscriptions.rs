@@ -106,7 +106,7 @@ impl Ebay {
             match self.enable_destination(channel, endpoint, own_id).await {
                 Err(ApiError::Refused(reason)) => {
                     return missing(format!(
-                        "eBay refuses the address {endpoint} ({reason}). It must reach a node from the internet by https"
+                        "eBay refuses the address {endpoint} ({reason}). It must reach stockraft from the internet by https"
                     ));
                 }
                 enabled => enabled?,

@@ -80,7 +80,7 @@ fn examine_sender(request: Examined<'_>) -> Examination {
 }
 
 fn webhook_address(channel: &ChannelConfig) -> String {
-    channel.webhook_address().unwrap_or_else(|| format!("/webhooks/{} of a node", channel.name))
+    channel.webhook_address().unwrap_or_else(|| format!("/webhooks/{} of stockraft", channel.name))
 }
 
 async fn read_quantity(shop: &AdapterOrders) -> Result<(), ApiError> {

@@ -103,7 +103,7 @@ fn rejection(response: &HttpResponse) -> Option<ApiError> {
         }
         StatusCode::UNAUTHORIZED => {
             let clock = clock_error(response).unwrap_or_default();
-            format!("the adapter refuses the signature. It needs the secret of this channel{clock}")
+            format!("the adapter refuses the signature. It needs the secret of this shop{clock}")
         }
         StatusCode::FORBIDDEN => {
             "the adapter refuses the request, or a firewall in front of it".into()
@@ -120,7 +120,7 @@ fn clock_error(response: &HttpResponse) -> Option<String> {
     let off_ms = u64::try_from(date.as_millisecond()).ok()?.abs_diff(clock::now_ms());
     let minutes = off_ms / 60_000;
     (off_ms > CLOCK_OFF_MS_MAX)
-        .then(|| format!(". Its clock and this node's are {minutes} minutes apart"))
+        .then(|| format!(". Its clock and this server's are {minutes} minutes apart"))
 }
 
 /// Parses an answer, or says what it is instead.

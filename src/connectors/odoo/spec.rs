@@ -86,7 +86,7 @@ fn is_polled(channel: &ChannelConfig) -> bool {
 fn check_keys(channel: &ChannelConfig) -> Vec<String> {
     match &channel.odoo {
         Some(odoo) => odoo.errors(is_polled(channel), channel.push == Some(true)),
-        None => vec!["needs odoo.locations: which of its locations are the ledger's".into()],
+        None => vec!["needs odoo.locations: which of its locations hold your stock".into()],
     }
 }
 

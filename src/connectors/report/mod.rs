@@ -102,7 +102,7 @@ impl ReportReader {
                     return Ok(wait(report.clone(), *waited_ms));
                 }
                 ReportStatus::Pending | ReportStatus::Failed => {
-                    let reason = "the channel did not finish the report of listings";
+                    let reason = "the shop did not finish the report of listings";
                     return Err(ApiError::Refused(reason.into()));
                 }
                 ReportStatus::Empty => return Ok(ReportProgress::default()),

@@ -81,10 +81,10 @@ pub(super) const NEEDED: [(&str, &str); 4] = [
 pub(super) const USEFUL: [(&str, &str); 4] = [
     ("read_locations", "locations cannot be listed"),
     ("read_fulfillments", "shipments send no webhook of their own"),
-    (ROUTING, "online orders count at the channel's own location until they are shipped"),
+    (ROUTING, "online orders count at the shop's default location until they are shipped"),
     (
         "read_third_party_fulfillment_orders",
-        "orders of fulfillment services count at the channel's own location until they are shipped",
+        "orders of fulfillment services count at the shop's default location until they are shipped",
     ),
 ];
 /// The scope that shows from which location an order will be shipped.

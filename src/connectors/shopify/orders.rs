@@ -28,7 +28,7 @@ use crate::shopify::parser::poll::{
 use crate::source::HasPlaces;
 
 /// The note for `channel status` if the scope for fulfillment orders is missing.
-const UNPLACED: &str = "the shop does not tell from which place it will ship an order, so online orders count at the channel's own \
+const UNPLACED: &str = "the shop does not tell from which place it will ship an order, so online orders count at the shop's default \
      location until they are shipped";
 
 /// How often an order is asked for again that has no fulfillment order. The poller's pauses add up to a minute. An

@@ -472,9 +472,9 @@ codes! {
         "Switch off the stock sync of other apps there. This item goes a day after the last write.";
 
     // Listings
-    PushRefused = push_refused(channel, product, leaving): Refused, Critical, Push,
+    PushRefused = push_refused(channel, product, leaving, leaving_name): Refused, Critical, Push,
         "{channel} refuses the quantity of {product}.",
-        "Fix the listing in the shop, or its link. Then try again.< The listing {leaving} is being removed: you can also \
+        "Fix the listing in the shop, or its link. Then try again.< The listing of {leaving_name} is being removed: you can also \
          end it in the shop, and remove its link.>";
     LoweringDeferred = lowering_deferred(channel, product): Refused, Critical, Explain,
         "{channel} does not take the lower quantity of {product} for now, and may sell units that are gone.",

@@ -48,6 +48,9 @@ pub(super) const fn template(code: ErrorCode) -> &'static str {
         ErrorCode::AlreadyConnected =>
             "this shop is connected already as {channel}, and each of its sales would count twice",
         ErrorCode::NotConnected => "{channel} is not connected",
+        ErrorCode::ChannelUnknown => "there is no shop {channel}",
+        ErrorCode::ChannelRemoved => "the shop {channel} was removed",
+        ErrorCode::ListingNotKnown => "the shop does not know this listing",
         ErrorCode::NotInConfig => "this server's config file has no shop {channel}",
         ErrorCode::OnlyInConfig =>
             "{channel} is in the server's config file and is not added yet, so its sales are not recorded",

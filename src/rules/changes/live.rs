@@ -4,7 +4,6 @@
 //! after the channel. Its pieces store the quantities that the channel showed, and its last row
 //! ends the shadow mode. The stored quantities survive an undo and the channel's removal.
 
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -59,7 +58,7 @@ impl Engine {
         shadow: bool,
     ) -> Result<bool, String> {
         let channel = self.data.channels.get(name).filter(|channel| channel.leaving.is_none());
-        let channel = channel.ok_or_else(|| format!("the channel {name:?} was removed"))?;
+        let channel = channel.ok_or_else(|| types::errors::channel_removed(name))?;
         let differs = channel.definition.shadow != shadow;
         match self.put_channel(work, name, Definition { shadow, ..channel.definition.clone() }) {
             Reply::Rejected(reason) => Err(reason),

@@ -254,7 +254,7 @@ fn changed_fields(old: &Definition, new: &Definition) -> String {
         (old.pushes != new.pushes || old.shadow != new.shadow).then_some("updates"),
         (old.fetches != new.fetches).then_some("fetching of orders"),
         (limits(old) != limits(new)).then_some("rate limits"),
-        (old.home != new.home).then_some("home node"),
+        (old.home != new.home).then_some("home server"),
     ];
     let named = fields.into_iter().flatten().collect::<Vec<_>>().join(", ");
     if named.is_empty() { "settings".into() } else { named }

@@ -386,5 +386,5 @@ pub(crate) fn shortened(mut reason: String) -> String {
 }
 
 pub(super) fn unknown(channel: &str) -> Reply {
-    Reply::Rejected(alloc::format!("there is no channel {channel:?}"))
+    Reply::Rejected(types::errors::channel_unknown(channel))
 }

@@ -107,6 +107,9 @@ errors! {
          stockraft channel connect {channel}";
     NotConnected = not_connected(channel: &str):
         "{channel:?} is not connected: `stockraft channel connect {channel}` does that";
+    ChannelUnknown = channel_unknown(channel: &str): "there is no channel {channel:?}";
+    ChannelRemoved = channel_removed(channel: &str): "the channel {channel:?} was removed";
+    ListingNotKnown = listing_not_known: "the channel does not know this listing";
     NotInConfig = not_in_config(channel: &str):
         "this node's config file has no channel {channel:?}: write it there and have the node reload the file (SIGHUP), \
          or use `stockraft channel connect`";

@@ -62,7 +62,7 @@ async fn a_channel_goes_live_is_closed_and_is_removed() {
     says("channel close shopify --until 2999-01-07", "closed until 2999-01-07T00:00").await;
     shows(store, &[("MUG", 0), ("CUP", 0), ("PEN", 0)]).await;
     says("channel list", "closed").await;
-    says("stock explain shopify MUG", "since the channel is closed").await;
+    says("stock explain shopify MUG", "since the shop is closed").await;
     assert_warning_without_pushes(node).await;
     says("policy remove CUP", "the policies are set").await;
     says("channel open shopify", "shopify").await;

@@ -50,7 +50,7 @@ pub(super) async fn begin(
     }
     let public = requested.settings.get("webhook_url");
     let public =
-        public.ok_or_else(|| wrong("webhook_url: give the public address of the nodes"))?;
+        public.ok_or_else(|| wrong("webhook_url: give the public address of stockraft"))?;
     if !public.starts_with("https://") && !is_on_loopback(public) {
         return Err(wrong("webhook_url: the service sends only to an https address"));
     }

@@ -140,7 +140,7 @@ async fn finish(
 ) -> Result<(), Problem> {
     admin.vault.prepare().await.map_err(Problem::not_begun)?;
     let failed =
-        || Problem::unavailable("this node lacks the key of the consent: begin it again".into());
+        || Problem::unavailable("this server lacks the key of the consent: begin it again".into());
     let mut settings: ChannelSettings =
         admin.vault.open(&name, &draft.settings).ok_or_else(failed)?;
     let (kind, state) = (

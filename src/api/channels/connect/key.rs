@@ -21,7 +21,7 @@ pub(super) async fn export(
 ) -> Result<Json<ClusterKey>, Problem> {
     if admin.read().state().before_0_3() {
         return Err(Problem::not_begun(
-            "a cluster has a key once it is founded, and all its nodes run release 0.3".into(),
+            "a cluster has a key once it is founded, and all its servers run release 0.3".into(),
         ));
     }
     admin.vault.prepare().await.map_err(Problem::not_begun)?;

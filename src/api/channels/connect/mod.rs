@@ -131,7 +131,7 @@ async fn put(
     checks.extend(check_policies(&admin, &name));
     let channel = requested.take(&exam)?;
     if channel.api.is_none() && admin.read().state().before_0_5() {
-        return Err(settings::wrong("api.base_url is needed until all nodes run release 0.5"));
+        return Err(settings::wrong("api.base_url is needed until all servers run release 0.5"));
     }
     checks.extend(check_warehouses(&admin, &channel));
     let address = channel.api.as_ref().map(|api| api.base_url.as_str()).unwrap_or_default();

@@ -80,7 +80,7 @@ impl RequestedConnection {
             let replica = admin.read();
             let (data, now) = (replica.state().data(), base::clock::now_ms());
             if replica.state().before_0_3() || !data.seeded {
-                let reason = "channels can be connected once the cluster is founded, and all its nodes run release 0.3";
+                let reason = "shops can be connected once the cluster is founded, and all its servers run release 0.3";
                 return Err(Problem::not_begun(reason.into()));
             }
             let draft = data.connections.drafts.get(name).filter(|draft| now < draft.until);
@@ -389,7 +389,7 @@ fn check_name(admin: &AdminApi, name: &str) -> Result<(), Problem> {
         return Err(Problem::unprocessable("name", CHANNEL_NAME_RULE));
     } else if admin.config.channel(name).is_some_and(|channel| !channel.is_connected) {
         let reason = format!(
-            "this node's config file has {name:?}: choose another name, or take it out of each node's file first"
+            "this server's config file has {name:?}: choose another name, or take it out of each server's file first"
         );
         return Err(Problem::conflict("in_file", reason));
     }

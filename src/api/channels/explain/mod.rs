@@ -381,7 +381,7 @@ impl ExplainPath<'_> {
     /// The reason for a target of 0, if the channel is closed.
     fn closed(&self) -> Option<String> {
         let closure = self.data.channels.get(self.channel)?.closed?;
-        Some(format!("0, since the channel is {}", closed_until(self.channel, closure)))
+        Some(format!("0, since the shop is {}", closed_until(self.channel, closure)))
     }
 
     /// Returns true if the channel shows the units on hand, so that shares and buffers do not matter.
@@ -416,7 +416,7 @@ impl ExplainPath<'_> {
     fn bounds(&self, policy: &Policy) -> String {
         let Self { data, channel, allocation, .. } = self;
         if data.channels.get(*channel).is_some_and(|candidate| candidate.leaving.is_some()) {
-            return "0, since the channel is being removed".into();
+            return "0, since the shop is being removed".into();
         }
         if self.listing.removing {
             return "0, since it is no listing of the SKU any more".into();

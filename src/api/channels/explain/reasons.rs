@@ -6,7 +6,7 @@ use state::allocation::{Other, RaiseLimit};
 use state::listing::Class;
 use state::sync::unshipped::resalable;
 
-use super::{ExplainPath, id_of};
+use super::{ExplainPath, listing_name};
 use crate::channels::awaited;
 use crate::stock::off_sale;
 use base::clock::rfc3339;
@@ -76,13 +76,16 @@ impl ExplainPath<'_> {
         (units > 0).then_some(units)
     }
 
-    /// The name of another listing for an operator.
+    /// The name of another listing in a sentence.
     fn name_of(&self, other: &Other) -> String {
         let (at, sku) = (other.key.channel(), &other.sku);
         if sku != self.sku {
             format!("{at} ({sku})")
         } else if at == self.channel {
-            format!("{at} (listing {})", id_of(self.data, &other.key, sku))
+            let sibling = self.data.listing(at, &other.key.name(sku));
+            let title = sibling.and_then(|sibling| listing_name(self.data, at, &sibling));
+            let title = title.map(|title| format!(": {title}")).unwrap_or_default();
+            format!("{at} (another listing{title})")
         } else {
             at.to_string()
         }

@@ -273,7 +273,7 @@ async fn an_answer_that_is_none_says_what_it_is() {
         ),
         (with(401, "www-authenticate", "Basic", page), denied, "asks for a login"),
         (with(401, "date", "Thu, 01 Jan 2026 00:00:00 GMT", ""), denied, "minutes apart"),
-        (with(401, "x-a", "b", r#"{"error":"no"}"#), denied, "the secret of this channel"),
+        (with(401, "x-a", "b", r#"{"error":"no"}"#), denied, "the secret of this shop"),
         (with(403, "x-a", "b", page), denied, "firewall"),
         (with(429, "retry-after", "7", page), ["Limited"; 3], "7000"),
         (with(503, "retry-after", "7", page), ["Unavailable"; 3], "7000"),

@@ -159,7 +159,7 @@ impl<'a> Run<'a> {
                 _ if due.wanted == 0 => None,
                 unfit => {
                     self.waits.push(if unfit.is_some() {
-                        format!("{sku:?} is a kit in Odoo and none in the ledger: map its components")
+                        format!("{sku:?} is a kit in Odoo and none here: map its components")
                     } else {
                         format!("Odoo has no product {sku:?}: create it with this internal reference, or map the SKU")
                     });

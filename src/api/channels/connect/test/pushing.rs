@@ -191,7 +191,7 @@ impl TestRun {
             None => StepResult::failed(
                 format!("no webhook arrived within {} s", wait.as_secs()),
                 format!(
-                    "Check that the shop can reach {}, that it sends webhooks for quantities with the channel's secret, \
+                    "Check that the shop can reach {}, that it sends webhooks for quantities with the right secret, \
                      and that its own queue of webhooks runs",
                     channel.webhook_url.as_deref().unwrap_or("the public address of stockraft")
                 ),
