@@ -2,6 +2,7 @@
 //!
 //! A table has the record's format byte, and then a sorted row for each movement: the hash of its SKU, its start and its end.
 //! Tables are derived, so they are not exported. A record of release 0.4 has none, and gets one in memory when it is first read.
+//! That release never reads the keys of tables, so they can be written before the version switch.
 
 use std::collections::BTreeMap;
 
@@ -101,7 +102,7 @@ impl History {
         Some(lines)
     }
 
-    /// The movements with the hash of a SKU, unless they are many.
+    /// The movements with the hash of a SKU, unless they are many. A table that lacks the SKU is not trusted.
     fn lines_by_table(&self, index: u64, table: &[u8], sku: &str) -> Option<Lines> {
         let wanted = hash(sku);
         let (format, bytes) = table.split_at_checked(1)?;
@@ -118,7 +119,7 @@ impl History {
                 self.db.get_part(&movements_key(index), offset(start)?..offset(end)?).ok()?;
             lines.0.push(codec::decode(&[format, part.as_slice()].concat()).ok()?);
         }
-        Some(lines)
+        lines.0.iter().any(|(movement, _)| movement.sku == sku).then_some(lines)
     }
 }
 
@@ -152,6 +153,10 @@ mod tests {
         batch.remove(&key(1));
         old.write(batch).unwrap();
         assert_eq!(old.of_sku("SKU-0", 1).count(), 2);
+        // A table without the SKU must not end its history.
+        own.tables.lock().insert(1, vec![codec::FORMAT]);
+        assert_eq!(own.of_sku("SKU-0", 1).count(), 2);
+        own.tables.lock().clear();
         own.export(1, &mut stream).unwrap();
         peer.import(&mut stream.as_slice()).unwrap();
         let Lines(all) = own.lines(1).unwrap().unwrap();
