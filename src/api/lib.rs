@@ -222,11 +222,8 @@ impl AdminApi {
         }
     }
 
-    /// Proposes a command and waits for the reply. An undo is first checked against the history, which the state lacks.
+    /// Proposes a command and waits for the reply.
     async fn propose(&self, command: &Command) -> Result<(u64, Reply), Problem> {
-        if let Some(check) = stock::documents::transit::undo_check(self, command) {
-            check.await?;
-        }
         let reply = self.member().propose(command, AGREEMENT).await?;
         let decoded = codec::decode(&reply.bytes)
             .map_err(|error| Problem::internal(format!("the reply cannot be read: {error}")))?;

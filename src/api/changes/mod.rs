@@ -19,6 +19,7 @@ use crate::http::extract::{Json, Path, Query};
 use crate::http::propose::requester;
 use crate::http::route::{Route, routes};
 use crate::http::view;
+use crate::stock::documents::transit::may_return_units;
 use base::clock::{now_ms, rfc3339};
 use model::access::{TokenDetails, TokenScope};
 use model::changes::{
@@ -261,12 +262,17 @@ pub(super) async fn undo(
     // Only a rehearsal shows which levels the undo changes.
     let has_master =
         |state: &state::State| state.data().channels.keys().any(|name| state.is_master(name));
-    let is_rehearsed = dry_run || has_master(admin.read().state());
+    let may_return = may_return_units(admin.read().state().data(), id);
+    let is_rehearsed = dry_run || may_return || has_master(admin.read().state());
     if !repeated && is_rehearsed {
         let command = Command::Change { step: ChangeStep::Undo(id), token: token.clone() };
         let rehearsed = admin.rehearse(move |rehearsal| {
             rehearsal.apply(command)?;
-            Ok((rehearsal.preview(), find(rehearsal.data(), &id.to_string(), None)?.undo))
+            let preview = rehearsal.preview();
+            if may_return {
+                rehearsal.change().check_returns()?;
+            }
+            Ok((preview, find(rehearsal.data(), &id.to_string(), None)?.undo))
         });
         let (preview, undo) = rehearsed.await?;
         undone.warning.clone_from(&preview.warning);

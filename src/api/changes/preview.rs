@@ -14,7 +14,7 @@ use state::{Command, Data, Id, Reply, Stamp, State};
 use super::rejection;
 use crate::http::view::{count, nearest};
 use crate::imports::details;
-use crate::stock::documents::transit::{RehearsedChange, may_return_units};
+use crate::stock::documents::transit::RehearsedChange;
 use crate::stock::location_kinds::master_warning;
 use crate::{AdminApi, Problem};
 use base::clock::now_ms;
@@ -86,22 +86,9 @@ impl Rehearsal {
         &self.state
     }
 
-    /// Applies a command. An undo is refused if it would create units of a transfer.
     pub(crate) fn apply(&mut self, command: Command) -> Result<Reply, Problem> {
         self.stamp.index += 1;
-        let needs_check = may_return_units(self.data(), &command);
-        let reply = rejection(self.state.apply(self.stamp, command).0)?;
-        if needs_check {
-            self.finish_undo();
-            self.change().check_returns()?;
-        }
-        Ok(reply)
-    }
-
-    fn finish_undo(&mut self) {
-        while self.data().changes.is_undoing() {
-            let _ = self.apply(Command::Tick);
-        }
+        rejection(self.state.apply(self.stamp, command).0)
     }
 
     /// The effect of the commands so far.
@@ -112,7 +99,9 @@ impl Rehearsal {
 
     /// What the commands so far have done, once the work that they have begun is finished.
     pub(crate) fn preview(&mut self) -> Preview {
-        self.finish_undo();
+        while self.data().changes.is_undoing() {
+            let _ = self.apply(Command::Tick);
+        }
         let mut skus = changed(&self.before, self.data());
         let mut sample = None;
         if self.before.policies != self.data().policies {

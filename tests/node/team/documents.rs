@@ -111,6 +111,15 @@ async fn a_cancellation_returns_only_units_that_are_away() {
     upload(node, "/v1/imports/stock", "sku,on_hand\nPAN,100\nLID,100\nTIN,100\nBOX,100\n").await;
     units_that_are_back_do_not_arrive(node).await;
     doubted_units_arrive_only_if_entered(node).await;
+
+    // An unrelated undo shares the empty reference, and puts nothing back.
+    let transfer = json!({ "id": "bare", "kind": "transfer", "sku": "BOX", "quantity": 20, "location": "main", "to_location": "north" });
+    send(node, "POST", "/v1/movements", &json!({ "movements": [transfer] })).await;
+    command("stock adjust BOX -3 --location main --reason lost").ends(0, "");
+    let loss = node.get("/v1/changes").await["items"][0]["id"].to_string();
+    command(&format!("change undo {loss} --yes")).ends(0, "");
+    let arrived = node.post("/v1/incoming/arrived?reference=&location=north", &json!({})).await;
+    assert_eq!(arrived.status, 200, "{}", arrived.text());
 }
 
 /// Presses the button "All arrived" of a page of release 0.4, and returns the refusal, if any.
@@ -168,6 +177,11 @@ async fn units_that_are_back_do_not_arrive(node: &Node) {
 
 async fn doubted_units_arrive_only_if_entered(node: &Node) {
     let command = |words: &str| run(&mut at(node, words));
+    // A withdrawn order marks a line as the upgrade from release 0.4 does.
+    for (sku, units) in [("TIN", 1), ("TIN", -1), ("LID", 1), ("LID", -1)] {
+        let order = json!({ "id": format!("{sku}{units}"), "kind": "incoming", "sku": sku, "quantity": units, "location": "north", "reference": format!("T-{sku}") });
+        send(node, "POST", "/v1/movements", &json!({ "movements": [order] })).await;
+    }
     for sku in ["BOX", "TIN", "LID"] {
         command(&format!("stock transfer {sku} 20 --to north --reference T-{sku}")).ends(0, "");
     }
@@ -179,8 +193,11 @@ async fn doubted_units_arrive_only_if_entered(node: &Node) {
     command("stock document cancel T-LID").ends(0, "Cancelled");
     command("stock document receive T-TIN").ends(1, "enter the units");
     command("stock document receive T-TIN TIN=20").ends(0, "count it there");
+    // Ordinary work at the origin stops no transfer of this release.
+    command("stock receive BOX 5 --reference NOTE-3").ends(0, "");
+    command("stock adjust BOX 1 --reason found").ends(0, "");
     assert_eq!(all_arrived(node, "T-BOX").await, "");
-    for (sku, units) in [("BOX", 100), ("TIN", 102), ("LID", 99)] {
+    for (sku, units) in [("BOX", 106), ("TIN", 102), ("LID", 99)] {
         let stock = node.get(&format!("/v1/stock/{sku}")).await;
         assert_eq!([&stock["on_hand"], &stock["incoming"]], [units, 0], "{sku}");
     }

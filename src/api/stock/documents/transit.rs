@@ -5,14 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures::future::BoxFuture;
-use state::changes::{ChangeKind, ChangeStep, is_count};
+use state::changes::{ChangeKind, is_count};
 use state::ledger::{Movement, MovementKind};
 use state::skus::is_of_merge;
-use state::{Command, Data, Id};
+use state::{Data, Id};
 
 use super::recalls;
-use crate::{AdminApi, Problem};
+use crate::Problem;
 use node::replica::history::{History, HistoryError};
 
 /// The units of a SKU under the reference of a transfer.
@@ -32,6 +31,8 @@ pub(crate) struct Transit {
     counted: i64,
     /// The units that the current request has received so far.
     received: i64,
+    /// True unless a document has recorded each open unit as sent. Release 0.4 had no documents, and no way to cancel.
+    is_untracked: bool,
 }
 
 /// Returns true for a movement of a document. Unrelated movements share the empty reference.
@@ -70,7 +71,10 @@ impl Transit {
         mut oldest: u64,
     ) -> Result<Self, HistoryError> {
         let mut open = data.in_transit(reference, sku);
-        let mut transit = Self { sku: sku.into(), open, ..Self::default() };
+        let document = data.changes.documents.get(reference);
+        let is_untracked =
+            document.is_none_or(|one| one.lines_of(sku).any(|(_, line)| line.has_orders));
+        let mut transit = Self { sku: sku.into(), open, is_untracked, ..Self::default() };
         // The changes of the units on hand and of the open ones, by log index.
         let mut entries: BTreeMap<u64, (i64, i64)> = BTreeMap::new();
         let (names, mut others) = (data.history_names(sku), Vec::new());
@@ -100,8 +104,10 @@ impl Transit {
         }
         for (stocked, opened) in entries.into_values() {
             transit.away -= stocked;
-            // Orders and write-offs change only the open units.
-            transit.put_back += (stocked + opened).clamp(stocked.min(0), stocked.max(0));
+            // Orders and write-offs change only the open units. The empty reference has unrelated corrections too.
+            if !reference.is_empty() {
+                transit.put_back += (stocked + opened).clamp(stocked.min(0), stocked.max(0));
+            }
         }
         transit.add_increases(data, &others);
         Ok(transit)
@@ -141,7 +147,7 @@ impl Transit {
     /// Checks an arrival, and returns its warning or the reason to refuse it.
     ///
     /// With `is_assumed`, the quantity is the ledger's own, as for "All arrived". A doubt refuses only that, because a person
-    /// who enters a quantity has seen the goods.
+    /// who enters a quantity has seen the goods. A tracked transfer gets only the warning, because its origin has ordinary receipts too.
     pub(crate) fn receive(
         &mut self,
         units: i64,
@@ -167,7 +173,7 @@ impl Transit {
         let doubt = format!(
             "{sku:?} rose by {increase} at {origins} after it was sent, so units may have been put back"
         );
-        if is_assumed {
+        if is_assumed && self.is_untracked {
             return Err(format!(
                 "{doubt}: enter the units that arrived, and close the transfer if some stay open"
             ));
@@ -241,23 +247,9 @@ impl RehearsedChange<'_> {
     }
 }
 
-/// Returns true for an undo that may return the units of a transfer.
-pub(crate) fn may_return_units(data: &Data, command: &Command) -> bool {
-    let Command::Change { step: ChangeStep::Undo(id), .. } = command else { return false };
-    data.changes.by_id().get(id).is_some_and(|change| {
+/// Returns true if the undo of a change may return the units of a transfer.
+pub(crate) fn may_return_units(data: &Data, id: u64) -> bool {
+    data.changes.by_id().get(&id).is_some_and(|change| {
         matches!(change.header.kind, ChangeKind::Movements | ChangeKind::Receipt)
     })
-}
-
-/// The rehearsal that [checks](RehearsedChange::check_returns) such an undo. Other commands need none.
-pub(crate) fn undo_check<'a>(
-    admin: &'a AdminApi,
-    command: &Command,
-) -> Option<BoxFuture<'a, Result<(), Problem>>> {
-    let is_change = matches!(command, Command::Change { .. });
-    if !is_change || !may_return_units(admin.read().state().data(), command) {
-        return None;
-    }
-    let command = command.clone();
-    Some(Box::pin(admin.rehearse(move |rehearsal| rehearsal.apply(command).map(drop))))
 }
