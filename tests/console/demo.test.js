@@ -13,9 +13,13 @@ const node = Object.assign(new Node(), { token: "demo-token-0123456789abcdef" })
 let demo, ended, page, url;
 let output = "";
 
-const press = (name) => page.getByRole("button", { name }).click();
 const checkout = () => node.api("GET", "/v1/channels/generic/checkout");
 const record = (movements) => node.api("POST", "/v1/movements", { movements });
+
+async function press(name) {
+  const [response] = await Promise.all([page.waitForResponse(/\/actions\//), page.getByRole("button", { name }).click()]);
+  assert.equal(response.status(), 202);
+}
 
 /** Reserves the ports of three nodes and the page. A bound UDP port is a reservation, as in the test kit. */
 async function basePort() {
@@ -67,8 +71,11 @@ test("the console opens with real figures, and without an alert", async (context
   assert.equal((await checkout()).oversells_prevented, 1);
   await sees(home, "Your shops match your stock");
   assert.doesNotMatch(await home.locator("body").innerText(), /Set up backups/);
+  assert.equal(typeof (await node.api("GET", "/v1/stock/TEE-00")).cost, "string");
+  const attention = await node.api("GET", "/v1/attention");
+  assert.doesNotMatch(JSON.stringify(attention), /dead_messages/);
   // A busy machine can make a server slow.
-  assert.deepEqual((await node.api("GET", "/v1/attention")).groups.filter(({ kind }) => kind !== "server"), []);
+  assert.deepEqual(attention.groups.filter(({ kind }) => kind !== "server"), []);
 });
 
 test("the shops follow a sale and an adjustment", async () => {
@@ -86,6 +93,7 @@ test("a race does not wait for a paused shop", async () => {
   await shopsShow(0, 6);
   await eventually(async () => assert.equal((await checkout()).oversells_prevented, 2));
   await node.api("POST", "/v1/channels/shopify-eu/resume");
+  await shopsShow(0);
   await press("Receive 10");
   await shopsShow(10);
 });
@@ -111,5 +119,5 @@ test("a killed region and the visitor's changes do not fail the verdict", async 
   demo.kill("SIGINT");
   await sees(page, "The demo has ended");
   assert.deepEqual(await ended, [0, null], output);
-  assert.match(output, /orders, each counted once.*every other promise was kept/s);
+  assert.match(output, /orders, each counted once.*none oversold.*not judged: \d+ differences in the quantities.*every other promise was kept/s);
 });

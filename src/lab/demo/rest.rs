@@ -26,8 +26,10 @@ const MOST_INFLUENCED: Duration = Duration::from_secs(10);
 const SAY_EVERY: Duration = Duration::from_secs(15);
 /// Time between two checks.
 const LOOK: Duration = Duration::from_millis(300);
-/// Time between two requests to read wrong listings. A lost push can still arrive for this long.
-const READ_EVERY: Duration = Duration::from_millis(SETTING_KEEP_MS + SECOND_MS);
+/// The first pause between two requests to read wrong listings. It doubles each time.
+const READ_PAUSE_MIN: Duration = Duration::from_secs(3);
+/// The longest such pause. A lost push can still arrive for this long.
+const READ_PAUSE_MAX: Duration = Duration::from_millis(SETTING_KEEP_MS + SECOND_MS);
 
 /// The progress of the wait.
 #[derive(Default)]
@@ -103,6 +105,7 @@ async fn come_to_rest_for_good(
     awaited.is("the last receipt");
     supplier::top_up(nodes, shops, offers, 0).await?;
     let mut read_at = Instant::now() + Duration::from_secs(2);
+    let mut pause = READ_PAUSE_MIN;
     awaited.is("the last notifications of the shops");
     shops.drained().await;
     loop {
@@ -118,7 +121,8 @@ async fn come_to_rest_for_good(
         awaited.is(format!("the quantities of {} products", skus.len()));
         if Instant::now() >= read_at {
             read_again(nodes, shops, &skus, awaited).await;
-            read_at = Instant::now() + READ_EVERY;
+            read_at = Instant::now() + pause;
+            pause = READ_PAUSE_MAX.min(pause * 2);
         }
     }
 }

@@ -173,17 +173,14 @@ impl Findings {
         if self.judge().is_ok() && excused.is_empty() {
             self.print_promises(killed);
         } else if self.judge().is_ok() {
-            if self.books.are_none() {
-                print_line(&format!("  {} orders, each counted once", self.orders));
-            }
-            print_line("  every region holds the same stock, to the unit");
+            self.print_each_check();
         }
         for fault in faults.iter().take(20) {
             print_line(&format!("  ! {fault}"));
         }
         if let Some(example) = excused.first() {
             print_line(&format!(
-                "  not judged, because the check cannot follow your changes: {} of its comparisons, such as \"{example}\"",
+                "  Your changes can cause such differences, but so could a bug. Not judged: {}, such as \"{example}\"",
                 excused.len()
             ));
         }
@@ -197,6 +194,39 @@ impl Findings {
         } else {
             "  every other promise was kept"
         }
+    }
+
+    /// Prints each check as passed or as not judged. All differences must be excused.
+    fn print_each_check(&self) {
+        let quantities = self.wrong.len() + self.misbelieved.len();
+        let others = self.failed_events.len() + self.alarms.0.len();
+        let checks = [
+            (
+                self.books.are_none(),
+                format!("{} orders, each counted once", self.orders),
+                format!("{} of {} order lines differ", self.books.count(), self.books.lines),
+            ),
+            (
+                self.oversold == 0,
+                format!("{} units sold, none oversold", self.sold),
+                format!("{} of {} units were oversold", self.oversold, self.sold),
+            ),
+            (
+                quantities == 0,
+                format!("{} listings, each with the right quantity", self.listings),
+                format!("{quantities} differences in the quantities of {} listings", self.listings),
+            ),
+            (
+                others == 0,
+                "no unexpected alert or error".to_owned(),
+                format!("{others} unexpected alerts or errors"),
+            ),
+        ];
+        for (has_passed, promise, difference) in checks {
+            let text = if has_passed { promise } else { format!("not judged: {difference}") };
+            print_line(&format!("  {text}"));
+        }
+        print_line("  every region holds the same stock, to the unit");
     }
 
     fn print_promises(&self, killed: Option<&str>) {

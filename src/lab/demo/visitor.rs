@@ -11,6 +11,26 @@ use super::shops::DemoShops;
 
 /// The documented message of the access log.
 const CHANGE_LOGGED: &str = "a change was asked for";
+/// The areas of the API that change neither stock nor orders.
+const HARMLESS_AREAS: [&str; 7] =
+    ["access", "attention", "audits", "imports/layout", "session", "topics", "users"];
+/// The areas that can change a listing's quantity, but not the units of an order.
+const STOCK_AREAS: [&str; 12] = [
+    "allocations",
+    "documents",
+    "feeds",
+    "imports/products",
+    "imports/receipt",
+    "imports/skus",
+    "imports/stock",
+    "incoming",
+    "movements",
+    "policies",
+    "reservations",
+    "stocktakes",
+];
+/// The actions on a channel that concern only its pushes.
+const PUSH_ACTIONS: [&str; 6] = ["close", "open", "pause", "push", "resume", "share"];
 
 /// The results that a visitor's changes can affect. Each variant includes those before it.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,14 +52,18 @@ impl Influence {
     }
 
     fn of_request(line: &str) -> Self {
-        let is_in = |areas: &[&str]| areas.iter().any(|area| line.contains(&format!("/v1/{area}")));
-        if line.contains("dry_run=true")
-            || is_in(&["access", "attention", "audits", "session", "topics", "users"])
-        {
+        let (_, target) = line.split_once("/v1/").unwrap_or_default();
+        let path = target.split([' ', '"', '?']).next().unwrap_or_default();
+        let is_in = |areas: &[&str]| areas.iter().any(|area| path.starts_with(*area));
+        let of_channel = path.strip_prefix("channels/").and_then(|rest| rest.split_once('/'));
+        let is_push = of_channel.is_some_and(|(_, action)| PUSH_ACTIONS.contains(&action));
+        // The log is text or JSON.
+        let is_refused = line.contains(" status=4") || line.contains("\"status\":4");
+        if is_refused || line.contains("dry_run=true") || is_in(&HARMLESS_AREAS) {
             Self::Nothing
         } else if line.contains("DELETE") && line.contains("/cluster/members/") {
             Self::Members
-        } else if is_in(&["documents", "movements", "policies", "reservations", "stocktakes"]) {
+        } else if is_push || is_in(&STOCK_AREAS) {
             Self::Quantities
         } else {
             Self::Orders
