@@ -101,10 +101,9 @@ lint-plugin: ## syntax, style and undefined variables in the WooCommerce plugin
 	@if command -v phpcs >/dev/null && command -v phpmd >/dev/null; then cd deploy/woocommerce && phpcs && phpmd stockraft text phpmd.xml; \
 	else echo "skipped: phpcs or phpmd is not installed, so the WooCommerce plugin was not linted"; fi
 
-lint-scripts: ## ESLint and TypeScript on the console's scanner and the TypeScript package, and ESLint on their tests
+lint-scripts: ## ESLint on all scripts, and TypeScript on the console's scanner and the TypeScript package
 	@if command -v npm >/dev/null; then npm install --silent --no-audit --no-fund --prefix tests/lint && \
-	tests/lint/node_modules/.bin/eslint -c tests/lint/eslint.config.js tests/lint/*.js src/console/static/scan.js tests/console/team.test.js tests/console/guide.test.js tests/console/upkeep.test.js tests/console/places.test.js && \
-	tests/lint/node_modules/.bin/eslint -c tests/lint/eslint.config.js deploy/typescript/build.js deploy/typescript/src tests/typescript && \
+	tests/lint/node_modules/.bin/eslint -c tests/lint/eslint.config.js deploy src tests && \
 	tests/lint/node_modules/.bin/tsc -p tests/lint && \
 	tests/lint/node_modules/.bin/tsc --noEmit --allowJs --checkJs --strict --skipLibCheck --target es2023 src/console/static/scan.js; \
 	else echo "skipped: npm is not installed, so the scripts were not linted"; fi
