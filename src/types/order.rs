@@ -149,6 +149,9 @@ pub struct OrderTraits {
     /// The guarantees of the image's numbers.
     #[serde(with = "formats::since_5")]
     pub precision: ImagePrecision,
+    /// True if the units that the lines call shipped and returned were restocked before any shipment.
+    #[serde(with = "formats::since_5")]
+    pub has_unshipped_returns: bool,
 }
 
 impl OrderTraits {

@@ -181,6 +181,10 @@ impl Engine {
         let OrderImage { order, version, lines, traits, precision, is_before, is_tied } = *reported;
         let is_new = known.version() == 0;
         let is_pending = work.is_unpaid || traits.is_some_and(|traits| traits.is_pending);
+        // An ERP would ship such units, and never get them back. Without one, both movements cancel out.
+        let cancels_returns = !is_before
+            && traits.is_some_and(|traits| traits.has_unshipped_returns)
+            && self.has_master();
         for image in lines {
             let id = (order, &*image.id);
             // The image may name another product for the line, or an earlier time for its shipments.
@@ -196,6 +200,10 @@ impl Engine {
             }
             // Units that the line once had and the ledger never records, as when the cancellation arrives first.
             let unbooked = line.unbooked(version, known.complete_version, image.quantity);
+            // A shop may forget a shipment that the line knows. Returns that are already recorded stay returns.
+            if cancels_returns && line.fulfilled <= line.returned {
+                line.unshipped_returns += (image.returned - line.returned).max(0);
+            }
             if self.before_0_5() {
                 line.merge(version, image);
             } else {

@@ -17,6 +17,17 @@ impl Warehouse {
         self
     }
 
+    /// Asserts the wanted and the shipped units of all deliveries.
+    #[track_caller]
+    fn delivers(&mut self, units: &[[i64; 2]]) -> &mut Self {
+        let orders = self.0.state.data().orders.entries();
+        let deliveries = orders.iter().filter_map(|(_, order)| order.get().delivery);
+        let lines = deliveries.flat_map(|delivery| delivery.due);
+        let due: Vec<_> = lines.map(|line| [line.wanted.floor(), line.shipped.floor()]).collect();
+        assert_eq!(due, units);
+        self
+    }
+
     fn decide(&mut self, decision: &str) -> &mut Self {
         let drifts = self.0.state.data().drifts.by_listing.entries();
         let number = drifts.iter().next().unwrap().1.number;
@@ -118,6 +129,28 @@ fn a_pending_delivery_stays_deducted_through_a_count() {
     erp.moved("C", "adjustment", 5, "count").poll("MUG*25 free=25").has(22, 22);
     erp.play("wait 25h").tell("erp", DELIVERY).poll("MUG*25 free=22").has(22, 22).lists(&[]);
     erp.tell("erp", &format!("{DELIVERY} out:M1=L1*3")).poll("MUG*22 free=22").has(22, 22);
+}
+
+// The ERP shipped the refunded units, and its lower quantity then replaced the restock.
+#[test]
+fn units_that_are_restocked_before_their_shipment_leave_the_delivery() {
+    let ordered = || {
+        let mut erp = Warehouse::new();
+        erp.tell("erp", "delivers").tell("shop", "order 1 NOW L1=MUG*3").tell("erp", DELIVERY);
+        erp
+    };
+    let [one, all] = [1, 3].map(|n| format!("unshipped 1 NOW L1=MUG*3+shipped:{n}+returned:{n}"));
+    ordered().tell("shop", &all).delivers(&[]);
+    for recorded in ["shipped:3", "shipped:3+returned:3"] {
+        let earlier = format!("order 1 NOW L1=MUG*3+{recorded}");
+        ordered().tell("shop", &earlier).tell("shop", &all).delivers(&[[3, 3]]);
+    }
+    let (mut erp, rest) = (ordered(), DELIVERY.replace("*3", "*2"));
+    erp.tell("shop", &one).tell("shop", &one).delivers(&[[2, 0]]).tell("erp", &rest).has(20, 18);
+    erp.tell("shop", "order 1 NOW L1=MUG*3+shipped:3+returned:1").delivers(&[[2, 2]]).has(18, 18);
+    erp.tell("erp", &format!("{rest} out:M1=L1*2")).has(18, 18);
+    erp.poll("MUG*18 free=18").has(18, 18).lists(&[]);
+    assert_eq!(one_sided(erp.0.state.data()), "none\n");
 }
 
 #[test]

@@ -209,6 +209,9 @@ pub struct OrderLine {
     /// The times of its quantities and cancellations, which show their [overlap].
     #[serde(with = "formats::since_5")]
     pub reports: Option<Box<QuantityReports>>,
+    /// The units of `fulfilled` and `returned` that never left, and so count as cancelled.
+    #[serde(with = "formats::since_5")]
+    pub unshipped_returns: i64,
 }
 
 /// A line as it was before [`Order::since`], merged from the images of that time.
@@ -350,6 +353,17 @@ impl RecordedUnitsByKind {
         (self.sold - self.cancelled - self.fulfilled, self.returned - self.fulfilled)
     }
 
+    /// Counts some shipped and returned units as cancelled instead, which leaves the net unchanged.
+    fn with_returns_cancelled(self, units: i64) -> Self {
+        let units = units.min(self.fulfilled).min(self.returned).max(0);
+        Self {
+            sold: self.sold,
+            cancelled: self.cancelled + units,
+            fulfilled: self.fulfilled - units,
+            returned: self.returned - units,
+        }
+    }
+
     /// The movements for a ledger that starts when the line stood at `then`: units that had left by then were on no
     /// shelf.
     fn since(self, then: Self) -> Self {
@@ -431,7 +445,7 @@ impl OrderLine {
             self.comes_to(ordered, (fulfilled, returned), remaining, |id| self.early.contains(id));
         // Units that were written off then, and are not any more, never left the shelf.
         then.fulfilled += written_off.min((now.fulfilled - then.fulfilled).max(0));
-        now.since(then)
+        now.since(then).with_returns_cancelled(self.unshipped_returns)
     }
 
     /// The movements that the ledger must have for the line: its part, or else all that its facts imply.

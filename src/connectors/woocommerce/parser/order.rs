@@ -96,6 +96,8 @@ pub(super) fn interpret(value: &Value, settings: &OrderSettings) -> Result<Parse
     json::check_lines(order.line_items.len())?;
     let ReadLines { lines, ended, is_complete, is_reduced, undeducted, odd } =
         order.lines(value, status);
+    let has_returns = lines.iter().any(|line| line.returned > 0);
+    let was_completed = status == "completed" || order.date_completed_gmt.is_some();
     let traits = OrderTraits {
         placed: time_of(&order.date_created_gmt).unwrap_or(0),
         key: Some(order_key(order.key.as_str().unwrap_or_default())),
@@ -109,8 +111,8 @@ pub(super) fn interpret(value: &Value, settings: &OrderSettings) -> Result<Parse
         originals: order.originals(settings),
         name: order_name(&order.number, &order.id.to_string()),
         is_pending: stage_of(status) == Stage::Before,
-        is_restocked: status == "cancelled" && !is_reduced
-            || lines.iter().any(|line| line.returned > 0),
+        is_restocked: status == "cancelled" && !is_reduced || has_returns,
+        has_unshipped_returns: has_returns && !was_completed,
         undeducted,
         // Other statuses say nothing about the parcel: a shipped order can be put on hold over its payment.
         precision: ImagePrecision::of_shipments(matches!(status, "processing" | "completed")),

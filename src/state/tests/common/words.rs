@@ -144,6 +144,7 @@ pub fn fact(text: &str) -> Fact {
         ["fulfilled" | "mirror", ..] => Fact::Mirror(mirrored(text)),
         ["untracked" | "placed", order, ref rest @ ..] => with_traits(order, rest),
         ["undeducted", order, v, ref lines @ ..] => undeducted(order, version(v), lines),
+        ["unshipped", order, v, part] => unshipped(order, version(v), part),
         ["copy", order, v, of, ref lines @ ..] => copy(order, version(v), of, lines),
         ["refund", order, v, id, part, how] => {
             let removal = match how {
@@ -452,4 +453,10 @@ fn undeducted(order: &str, version: u64, words: &[&str]) -> Fact {
     let undeducted = vec![lines.last().unwrap().id.clone()];
     let traits = OrderTraits { undeducted, ..OrderTraits::default() }.boxed();
     Fact::Image { order: order.into(), version, whole: true, lines, traits }
+}
+
+/// A whole order whose returned units never left.
+fn unshipped(order: &str, version: u64, line: &str) -> Fact {
+    let traits = OrderTraits { has_unshipped_returns: true, ..OrderTraits::default() }.boxed();
+    Fact::Image { order: order.into(), version, whole: true, lines: vec![image_line(line)], traits }
 }

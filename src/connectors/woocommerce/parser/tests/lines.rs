@@ -172,6 +172,24 @@ fn only_a_cancellation_counts_as_a_restock() {
     }
 }
 
+#[test]
+fn a_restock_is_unshipped_unless_the_order_was_completed() {
+    let restocked = json!([{"key": "_restock_refunded_items", "value": "2"}]);
+    let items = json!([{"id": 1, "product_id": 7, "quantity": 2, "meta_data": restocked}]);
+    for (status, completed, expected) in [
+        ("processing", None, true),
+        ("refunded", None, true),
+        ("completed", None, false),
+        ("refunded", Some("2026-11-20T15:00:00"), false),
+    ] {
+        let mut order = order_of(&items);
+        (order["status"], order["date_completed_gmt"]) = (json!(status), json!(completed));
+        let facts = facts(said("order.updated", &order));
+        let Fact::Image { traits: Some(traits), .. } = &facts[0] else { panic!("{facts:?}") };
+        assert_eq!(traits.has_unshipped_returns, expected, "{status}, {completed:?}");
+    }
+}
+
 // The order editor stores a line before it takes the stock. A shipped or restocked line must not wait for that.
 #[test]
 fn an_open_line_without_reduced_stock_is_undeducted() {
