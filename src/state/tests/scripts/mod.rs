@@ -171,7 +171,7 @@ pub(crate) fn played(commands: impl Iterator<Item = String>) -> Node {
 pub(crate) fn continued(node: Node, commands: impl Iterator<Item = String>) -> Node {
     let mut player = Player { serial: node.index * 1_000, node };
     for command in commands {
-        player.block(&command.lines().collect::<Vec<_>>());
+        player.block(&command.replace('~', SLOT).lines().collect::<Vec<_>>());
     }
     player.node.check().unwrap();
     player.node
