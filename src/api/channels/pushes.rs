@@ -120,6 +120,8 @@ pub(crate) async fn switch(
         (definition.pushes, definition.compares) =
             (pushes, kind.is_some_and(|kind| kind.compares(pushes)));
     };
+    let verb = if pushes { "Turned on updates to" } else { "Turned off updates to" };
+    crate::changes::history::rename(verb, &name);
     redefine(&admin, &name, switch).await?;
     if pushes && overwrite {
         admin.change(&Command::Overrule { channel: name.clone() }).await?;

@@ -366,6 +366,8 @@ async fn an_erp_that_is_listened_to_is_compared_and_its_counts_set_the_ledger() 
     assert_eq!(node.get(STATUS).await["pushes"], false);
     channel(&["pushes", "erp", "on", "--overwrite"]).await.unwrap();
     until_true("it is overwritten", async || sender.available("MUG") == Some(12)).await;
+    let changes = node.get("/v1/changes").await.to_string();
+    assert!(changes.contains("Turned on updates to erp"), "{changes}");
     cluster.nodes[0].stop().await;
     sender.shutdown().await;
 }

@@ -18,6 +18,8 @@ async fn a_second_shop_joins_without_a_loss() {
     second.ship(second.sell_one("MUG", 2).unwrap()).unwrap();
     second.sell_one("MUG", 3).unwrap();
     connect(node, "a", &first, "--opening new --live").await.unwrap();
+    let changes = node.get("/v1/changes").await.to_string();
+    assert_eq!(changes.matches("opening count of a").count(), 1, "{changes}");
     let policies = json!({ "policies": [{ "sku": "*", "mode": "split", "weights": { "a": 3 } }] });
     assert_eq!(node.send("PUT", "/v1/policies", Some(&policies)).await.unwrap().status, 200);
     connect(node, "b", &second, "--opening new").await.unwrap();

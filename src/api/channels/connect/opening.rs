@@ -293,6 +293,9 @@ pub(crate) async fn post(
             ConnectionEvent::Opened
         };
         admin.change(&Command::Connection { channel: name, event }).await?;
+        if let Some(change) = response.change {
+            admin.observe_change(change);
+        }
     }
     Ok(Json(response))
 }
