@@ -324,6 +324,7 @@ impl Engine {
         };
         let (before, mirrors) = (record(self), self.data.location_kinds.mirrors.len());
         let values = setting.parts().iter().filter_map(|part| self.current_setting(part)).collect();
+        let stopped_since = self.current_setting(setting).and_then(|old| self.stopped_since(&old));
         self.write_setting(work, setting.clone())?;
         let changed = self.changed_settings(values);
         // A new channel or place, or the end of a node's pause, has no earlier value to restore.
@@ -337,7 +338,8 @@ impl Engine {
                 Permanence::Manual
             )]);
         }
-        Ok(changed.into_iter().map(|part| Effect::of_setting(name.clone(), part)).collect())
+        let parts = changed.into_iter().map(|part| ChangedSetting { stopped_since, ..part });
+        Ok(parts.map(|part| Effect::of_setting(name.clone(), part)).collect())
     }
 
     /// Unlinks listings, and ignores those that have no SKU.

@@ -102,7 +102,7 @@ impl Engine {
     pub(super) fn changed_settings(&self, earlier: Vec<Setting>) -> Vec<ChangedSetting> {
         let changed = earlier.into_iter().filter_map(|before| {
             let after = self.current_setting(&before)?;
-            (before != after).then_some(ChangedSetting { before, after })
+            (before != after).then_some(ChangedSetting { before, after, stopped_since: None })
         });
         changed.collect()
     }
@@ -158,13 +158,24 @@ impl Engine {
     }
 
     /// The start of the channel's current pause or closure, if the setting is one.
-    fn stopped_since(&self, setting: &Setting) -> Option<Millis> {
+    pub(super) fn stopped_since(&self, setting: &Setting) -> Option<Millis> {
         let Setting::Channel(name, value) = setting else { return None };
         let channel = self.data.channels.get(name)?;
         match value {
             ChannelSetting::Pause(Some(_)) => channel.paused.as_ref().map(|paused| paused.since),
             ChannelSetting::Closed { .. } => channel.closed.map(|closure| closure.since),
             _ => None,
+        }
+    }
+
+    /// Gives a restored pause or closure its first start, so that its own change can still end it.
+    fn backdate_stop(&mut self, setting: &Setting, since: Millis) {
+        let Setting::Channel(name, value) = setting else { return };
+        let Some(channel) = self.data.channel_mut(name) else { return };
+        match (value, &mut channel.paused, &mut channel.closed) {
+            (ChannelSetting::Pause(_), Some(paused), _) => paused.since = since,
+            (ChannelSetting::Closed { .. }, _, Some(closure)) => closure.since = since,
+            _ => {}
         }
     }
 
@@ -184,7 +195,11 @@ impl Engine {
         let is_renewed = self.stopped_since(&setting.after).is_some_and(|since| since > made_at);
         match self.current_setting(&setting.after) {
             Some(value) if value == setting.after && !is_renewed => {
-                self.write_setting(work, setting.before)
+                self.write_setting(work, setting.before.clone())?;
+                if let Some(since) = setting.stopped_since {
+                    self.backdate_stop(&setting.before, since);
+                }
+                Ok(())
             }
             Some(value) if value == setting.before => Ok(()),
             _ => Err(format!("{}: it was changed since", subject(&setting.after))),
@@ -208,7 +223,7 @@ fn subject(setting: &Setting) -> String {
 }
 
 /// The summary of a changed setting.
-pub(super) fn summary(ChangedSetting { before, after }: &ChangedSetting) -> String {
+pub(super) fn summary(ChangedSetting { before, after, .. }: &ChangedSetting) -> String {
     let value = match (before, after) {
         (
             Setting::Channel(_, ChannelSetting::Definition(old)),

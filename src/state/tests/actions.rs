@@ -264,10 +264,13 @@ fn an_undo_keeps_a_later_stop_with_the_same_value() {
     ] {
         let mut node = ledger();
         let earlier = set(&mut node, stop.clone());
-        node.apply(start);
+        node.apply(start.clone());
         node.now += 1_000;
         let later = set(&mut node, stop);
-        for (change, is_stopped) in [(earlier, true), (later, false)] {
+        node.now += 1_000;
+        let ended = set(&mut node, start);
+        for (change, is_stopped) in [(ended, true), (earlier, true), (later, false)] {
+            node.now += 1_000;
             undo(&mut node, change);
             let record = &node.state.data().channels["shop"];
             assert_eq!(record.closed.is_some() || record.paused.is_some(), is_stopped);

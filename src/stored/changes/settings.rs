@@ -115,4 +115,6 @@ impl Setting {
 pub struct ChangedSetting {
     pub before: Setting,
     pub after: Setting,
+    /// The start of the pause or closure in `before`.
+    pub stopped_since: Option<Millis>,
 }
