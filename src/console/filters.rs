@@ -131,6 +131,12 @@ pub(crate) fn told(text: impl Display, _: &dyn Values) -> askama::Result<Safe<St
     with_times(&sentence(&model::labels::labelled(&text.to_string())))
 }
 
+/// `{{ effect|timed }}`: a finished sentence, with its times in the browser's zone.
+#[askama::filter_fn]
+pub(crate) fn timed(text: impl Display, _: &dyn Values) -> askama::Result<Safe<String>> {
+    with_times(&text.to_string())
+}
+
 /// `{{ reason|worded(item.reason_codes) }}`: an error in the words for its codes.
 #[askama::filter_fn]
 pub(crate) fn worded(

@@ -67,3 +67,26 @@ test("a return is undone", async () => {
   await undo(/return/i);
   await shop.shows({ "SIM-001": 18 });
 });
+
+test("settings are listed in plain words", async () => {
+  await node.run("setting", "set", "token.scanner", "scopes=read");
+  await node.run("channel", "pause", "woocommerce");
+  await page.goto("changes");
+  await sees(page, "Saved the API token scanner");
+  await sees(page, "woocommerce goes live");
+  await page.getByRole("link", { name: "Paused updates" }).click();
+  await sees(page, /woocommerce: not updated.*The earlier setting is restored/);
+  assert.doesNotMatch(await page.locator("#change").innerText(), /1 row/);
+  await press("Undo this change");
+  await sees(page, /undone: Paused updates/i);
+});
+
+test("the button of release 0.4 warns about units that may have been put back", async () => {
+  await node.run("stock", "transfer", "SIM-002", "6", "--to", "north", "--reference", "T-9");
+  await node.run("stock", "adjust", "SIM-002", "1", "--location", "main", "--reason", "found");
+  const shown = await page.evaluate(async () => {
+    const response = await fetch("/console/receive/all", { method: "POST", body: new URLSearchParams({ reference: "T-9" }) });
+    return response.text();
+  });
+  assert.match(shown, /Received: 6 units\.\nWarning: .*may have been put back/);
+});

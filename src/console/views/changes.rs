@@ -10,6 +10,7 @@ use crate::visit::Visit;
 use client::calls;
 use model::changes::{ChangeDetails, ChangeStatus, ChangeType, DryRun, Undone};
 use model::channels::ChannelDetails;
+use model::labels::labelled;
 use model::movements::MovementDetails;
 use model::page::{ListPage, Paging};
 
@@ -21,6 +22,12 @@ pub(super) const ROUTES: &[Route] = routes![
 ];
 
 const ROWS: usize = 40;
+/// The key prefixes in the name of a change, with the nouns that Settings uses.
+const SETTING_NOUNS: [(&str, &str); 3] = [
+    ("setting token.", "API token "),
+    ("setting chat.", "chat "),
+    ("setting endpoint.", "outgoing webhook "),
+];
 
 /// The address of a change's page.
 pub(super) fn page_of(id: u64) -> String {
@@ -91,11 +98,24 @@ pub(super) async fn links(
 /// The name of a change, after its kind if the name does not say what was done.
 fn title(change: &ChangeDetails) -> String {
     if change.is_action {
-        change.name.clone()
+        SETTING_NOUNS
+            .iter()
+            .fold(change.name.clone(), |name, &(prefix, noun)| name.replace(prefix, noun))
     } else if change.kind == ChangeType::Policies || change.name.is_empty() {
         kind(change).into()
     } else {
         format!("{}: {}", kind(change), change.name)
+    }
+}
+
+/// The summary of a change as a sentence. A SKU or a shop at its start keeps its case.
+fn effect(change: &ChangeDetails) -> String {
+    let summary = labelled(&change.summary);
+    let first = summary.split(' ').next().unwrap_or_default();
+    if first.ends_with(':') || change.name.rsplit(' ').next() == Some(first) {
+        format!("{summary}.")
+    } else {
+        filters::sentence(&summary)
     }
 }
 

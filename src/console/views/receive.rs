@@ -144,7 +144,10 @@ async fn act(visit: &Visit) -> Outcome {
 async fn all_arrived(visit: &Visit) -> Outcome {
     let Input { reference, location, .. } = visit.input()?;
     let call = calls::receive_incoming().query(&ArrivalQuery { reference, location });
-    let Imported { change, preview, .. } = visit.fetch(call).await?;
+    let Imported { change, preview, notes, .. } = visit.fetch(call).await?;
     let units = filters::counted(preview.map_or(0, |preview| preview.units_up), "unit");
-    Ok(changes::undoable(Done::new(format!("Received: {units}.")), change).into())
+    // Without a file, all notes are warnings.
+    let done =
+        notes.into_iter().map(Some).fold(Done::new(format!("Received: {units}.")), Done::warn);
+    Ok(changes::undoable(done, change).into())
 }
