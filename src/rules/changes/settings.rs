@@ -183,7 +183,7 @@ impl Engine {
         &mut self,
         work: &mut Work,
         change: u64,
-        setting: ChangedSetting,
+        setting: &ChangedSetting,
     ) -> Result<(), String> {
         let made_at = self.data.changes.by_id.get(&change).map_or(0, |made| made.touched);
         if let Setting::Channel(name, _) = &setting.after

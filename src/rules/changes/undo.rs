@@ -197,7 +197,7 @@ impl Engine {
             UndoRow::Status { sku, previous } => {
                 self.check_edit(&sku, &previous).map(|()| self.edit(work, &sku, &previous))
             }
-            UndoRow::Setting(setting) => self.undo_setting(work, change, *setting),
+            UndoRow::Setting(setting) => self.undo_setting(work, change, &setting),
             UndoRow::Returned(taken) => self.undo_return(work, change, &taken),
             UndoRow::Renamed { from, into } => self.undo_rename(work, change, from, into),
             UndoRow::Document(undo) => {
