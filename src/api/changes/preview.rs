@@ -383,7 +383,7 @@ fn summary(preview: &Preview, others: impl IntoIterator<Item = Option<String>>) 
     ];
     let parts: Vec<String> = stock.into_iter().chain(others).chain(parts).flatten().collect();
     if parts.is_empty() {
-        "no units on hand and no listing change".into()
+        "no change to the stock or to any listing".into()
     } else {
         parts.join(", ")
     }

@@ -61,7 +61,7 @@ pub(crate) async fn pause(
 ) -> Result<Json<ChannelDetails>, Problem> {
     admin.check_channel(&name)?;
     let PauseRequestBody { why } = body.json_or_default()?;
-    let reason = why.unwrap_or_else(|| "an operator paused it".into());
+    let reason = why.unwrap_or_else(|| "paused by hand".into());
     let change = RequestedChange::Pause { channel: name.clone(), reason };
     admin.change_once(&headers, &[b"pause", name.as_bytes(), &body.0], change).await?;
     shown(&admin, &name)

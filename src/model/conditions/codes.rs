@@ -610,7 +610,7 @@ codes! {
         "Link the listing, or end it in the shop.";
     ListingUnlinked = listing_unlinked(channel, product, listing): Uncontrolled, Warning, LinkListings,
         "{channel} sells< {product} in> a listing that gets no quantity<: {listing}>.",
-        "Link the listing, or end it in the shop. Dismiss this if it has stock of its own.";
+        "Link the listing, or end it in the shop. If it has stock of its own, dismiss the alert.";
     ListingUntracked = listing_untracked(channel, product, listing): Uncontrolled, Warning, LinkListings,
         "{channel} sells {product} without tracking its stock, so it never sells out.",
         "Switch on stock tracking for the listing in the shop.";
