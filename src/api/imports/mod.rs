@@ -73,6 +73,7 @@ pub(crate) const ROUTES: &[Route] = routes! {
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),
     responses((status = 200, body = Imported),
         (status = 404, description = "A member may still run release 0.2", body = Problem),
+        (status = 409, description = "A transfer would create units, and nothing was recorded", body = Problem),
         (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
 pub(super) async fn stock(
     State(admin): State<AdminApi>,
