@@ -39,9 +39,13 @@ pub(crate) fn inbox(input: &[u8]) {
     assert_eq!(record::read(input).is_ok(), read::<record::SegmentRecord>(input).is_some());
 }
 
-/// A record of the history: movements, the body of a dead letter, or arrivals. Also a record in transfer to a peer.
+/// A record of the history: movements, their offsets, the body of a dead letter, or arrivals. Also a record in transfer to a peer.
 pub(crate) fn history(input: &[u8]) {
     read::<history::Lines>(input);
+    // The first row gets the hash of the empty SKU, which a search would rarely guess.
+    let rows = [&0x811c_9dc5_u32.to_be_bytes(), input].concat();
+    let ranges = history::offsets::ranges(&rows, "").unwrap_or_default();
+    assert!(ranges.iter().all(|range| range.start < range.end), "a movement has no bytes");
     read::<history::Arrivals>(input);
     read::<StoredContent>(input);
     read::<Option<(Vec<u8>, Vec<u8>)>>(input);

@@ -29,7 +29,7 @@ mod confirmations;
 mod damage;
 mod mover;
 mod names;
-mod offsets;
+pub(crate) mod offsets;
 mod recent;
 mod rewrite;
 

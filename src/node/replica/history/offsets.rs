@@ -5,6 +5,7 @@
 //! That release never reads the keys of tables, so they can be written before the version switch.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use cluster::codec;
 use cluster::durable::WriteBatch;
@@ -50,6 +51,21 @@ fn table(lines: &Lines, record: &[u8]) -> Option<Vec<u8>> {
     }
     rows.sort_unstable();
     Some([&[format][..], rows.as_flattened().as_flattened()].concat())
+}
+
+/// The positions in the rows that have the hash of a SKU, unless they are many or invalid.
+pub(crate) fn ranges(rows: &[u8], sku: &str) -> Option<Vec<Range<usize>>> {
+    let wanted = hash(sku);
+    let rows: &[[Word; 3]] = rows.as_chunks::<4>().0.as_chunks::<3>().0;
+    let first = rows.partition_point(|[own, ..]| *own < wanted);
+    let rows = rows.get(first..rows.partition_point(|[own, ..]| *own <= wanted))?;
+    if rows.len() > SINGLE_READS_MAX {
+        return None;
+    }
+    let offset = |word: Word| usize::try_from(u32::from_be_bytes(word)).ok();
+    rows.iter()
+        .map(|&[_, start, end]| (start < end).then_some(offset(start)?..offset(end)?))
+        .collect()
 }
 
 /// Adds the table of a large record to a batch.
@@ -104,19 +120,10 @@ impl History {
 
     /// The movements with the hash of a SKU, unless they are many. A table that lacks the SKU is not trusted.
     fn lines_by_table(&self, index: u64, table: &[u8], sku: &str) -> Option<Lines> {
-        let wanted = hash(sku);
-        let (format, bytes) = table.split_at_checked(1)?;
-        let rows: &[[Word; 3]] = bytes.as_chunks::<4>().0.as_chunks::<3>().0;
-        let first = rows.partition_point(|[own, ..]| *own < wanted);
-        let rows = rows.get(first..rows.partition_point(|[own, ..]| *own <= wanted))?;
-        if rows.len() > SINGLE_READS_MAX {
-            return None;
-        }
-        let offset = |word: Word| usize::try_from(u32::from_be_bytes(word)).ok();
+        let (format, rows) = table.split_at_checked(1)?;
         let mut lines = Lines(Vec::new());
-        for &[_, start, end] in rows {
-            let part =
-                self.db.get_part(&movements_key(index), offset(start)?..offset(end)?).ok()?;
+        for range in ranges(rows, sku)? {
+            let part = self.db.get_part(&movements_key(index), range).ok()?;
             lines.0.push(codec::decode(&[format, part.as_slice()].concat()).ok()?);
         }
         lines.0.iter().any(|(movement, _)| movement.sku == sku).then_some(lines)
