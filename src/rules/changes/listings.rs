@@ -23,7 +23,7 @@ use stored::changes::listings::SkuListing;
 
 impl Data {
     /// The reason why a row cannot be undone, if its listings were changed again.
-    pub(super) fn remapped(&self, Mapped { added, removed }: &Mapped) -> Option<String> {
+    pub(super) fn remapped(&self, Mapped { added, removed, .. }: &Mapped) -> Option<String> {
         let is_gone = |listing: &&SkuListing| {
             !self.listings_of(&listing.channel, &[listing.sku.clone()].into()).contains(listing)
         };
@@ -84,9 +84,23 @@ impl Data {
     pub(super) fn mapping_row(&self, before: &[SkuListing], after: &[SkuListing]) -> UndoRow {
         let added = after.iter().filter(|listing| !before.contains(listing)).cloned().collect();
         let removed = before.iter().filter(|listing| !after.contains(listing));
+        let uncounted = removed.clone().filter_map(|gone| self.unlinked_units(gone)).collect();
         let removed = removed
             .map(|listing| (listing.clone(), self.mapped_to(&listing.channel, &listing.spec.id)));
-        UndoRow::Mapped(Mapped { added, removed: removed.collect() })
+        UndoRow::Mapped(Mapped { added, removed: removed.collect(), uncounted })
+    }
+
+    /// The uncounted units that the removal of a listing takes off sale.
+    fn unlinked_units(&self, gone: &SkuListing) -> Option<(SkuListing, i64)> {
+        if self.before_0_5() {
+            return None;
+        }
+        let leaving = self
+            .listed_on(&gone.channel, &gone.sku)
+            .map(|(_, listing)| listing.get())
+            .find(|listing| listing.removing && listing.spec == gone.spec)?;
+        let units = leaving.discrepancy.uncounted_units()?;
+        Some((gone.clone(), units))
     }
 }
 
@@ -146,22 +160,31 @@ impl Engine {
         let after = self.data.listings_of(channel, &skus);
         let rows = before.into_iter().filter(|listing| !after.contains(listing)).map(|listing| {
             let sku = listing.sku.clone();
+            let uncounted = self.data.unlinked_units(&listing).into_iter().collect();
             let removed = alloc::vec![(listing, None)];
-            (sku, UndoRow::Mapped(Mapped { added: Vec::new(), removed }))
+            (sku, UndoRow::Mapped(Mapped { added: Vec::new(), removed, uncounted }))
         });
         Ok(rows.collect())
     }
 
     /// A former listing takes its id back first, or the new one would be lowered to 0.
     pub(super) fn undo_mapped(&mut self, work: &mut Work, mapped: Mapped) -> Result<(), String> {
-        for (SkuListing { sku, channel, spec }, _) in mapped.removed.into_iter().rev() {
+        for (gone, _) in mapped.removed.into_iter().rev() {
+            let SkuListing { sku, channel, spec } = gone.clone();
             let is_gone =
                 self.data.channels.get(&channel).is_none_or(|shop| shop.leaving.is_some());
             if is_gone && !self.before_0_5() {
                 return Err(alloc::format!("there is no channel {channel:?}"));
             }
             for (id, spec) in self.assign(&sku, &channel, alloc::vec![spec], false, true)? {
+                let noted = mapped.uncounted.iter().find(|(noted, _)| *noted == gone);
+                let noted = noted.filter(|_| self.data.listing_at(&id).is_none());
                 self.map_one(work, &id, spec);
+                if let Some((_, units)) = noted {
+                    self.change_listing(&id, |listing| {
+                        listing.discrepancy.set_uncounted_units(Some(*units));
+                    });
+                }
             }
         }
         for added in mapped.added.iter().rev() {

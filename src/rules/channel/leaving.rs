@@ -133,6 +133,7 @@ impl Engine {
     /// Removes a listing from its SKU: once nothing can be sold from it any more, or at once with `abandon`.
     pub(crate) fn unlist(&mut self, stamp: Stamp, listing_id: &ListingId, abandon: bool) {
         let (channel, sku) = (listing_id.channel(), listing_id.sku.as_str());
+        self.note_unlinked_units(listing_id);
         let id = self.change_listing(listing_id, |listing| {
             listing.begin_removal(stamp);
             listing.spec.id.clone()

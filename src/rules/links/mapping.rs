@@ -352,18 +352,21 @@ impl Engine {
         let channel = self.data.channels.get(key.channel());
         let keeps_missing = channel.is_some_and(|channel| self.keeps_missing(channel));
         let keeps_unpaid = !self.before_0_5();
-        let old = self
+        let (old, was_leaving) = self
             .change_listing(listing_id, |listing| {
-                let unpaid = listing.range.unpaid();
+                let (unpaid, was_leaving) = (listing.range.unpaid(), listing.removing);
                 let old = listing.remap(spec, keeps_missing, work.stamp);
                 if keeps_unpaid {
                     // The orders of the replaced offer can still be paid.
                     let dropped = unpaid - listing.range.unpaid();
                     listing.range.change_unpaid(dropped);
                 }
-                old
+                (old, was_leaving)
             })
             .unwrap_or_default();
+        if was_leaving {
+            self.return_unlinked_units(listing_id);
+        }
         if old != ListingSpec::default() {
             self.data.forget_drift(listing_id);
         }

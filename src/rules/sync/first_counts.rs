@@ -152,6 +152,7 @@ impl Engine {
         if self.before_0_4() {
             return;
         }
+        self.read_unlinked_units(id, before, work.stamp.now);
         let listing = self.data.listing_at(id);
         let channel = self.data.channels.get(id.channel()).filter(|channel| channel.sells());
         let Some((listing, channel)) = listing.zip(channel) else { return };

@@ -17,6 +17,8 @@ use crate::common::skus::merge;
 use crate::common::{
     Node, START, ask, catalogue, counted, definition, image, key, map, movements, refund, request,
 };
+use crate::scripts::continued;
+use crate::shipments::story;
 
 fn receipt(id: &str, sku: &str, units: i64) -> Command {
     movements(vec![request(id, MovementKind::Receipt, sku, units)])
@@ -189,6 +191,25 @@ fn an_unlink_is_listed_and_undone() {
     assert_eq!((names(&node), is_linked(&node)), (vec!["Unlinked MUG"], false));
     undo(&mut node, change);
     assert!(is_linked(&node));
+}
+
+// The shop stayed sold out beside a full shelf, and nothing asked for a count.
+#[test]
+fn an_undone_unlink_returns_an_uncounted_quantity() {
+    let lowered = "sync woo NEW 10";
+    for (meanwhile, shown, expected) in [("wait 1s", 10, 10), (lowered, 0, 10), (lowered, 7, 7)] {
+        let mut node = story("channel woo main; claim woo 1; map NEW woo; sync woo NEW 10");
+        let listing = |node: &Node| node.state.data().listing("woo", "NEW").unwrap();
+        let ids = vec![listing(&node).spec.id];
+        let unlink = ActionRequest::Unlink { channel: "woo".into(), ids, abandon: false };
+        node.apply(ask(ApiRequest::Action(key("form"), unlink)));
+        let change = node.index;
+        node = continued(node, std::iter::once(meanwhile.to_string()));
+        undo(&mut node, change);
+        node = continued(node, std::iter::once(format!("sync woo NEW {shown}")));
+        assert_eq!(listing(&node).range.shown(), Some(expected), "{meanwhile}");
+        assert_eq!(node.state.listings_to_count("woo"), 1, "{meanwhile}");
+    }
 }
 
 /// Applies the setting of a command as an action, and returns its log index.

@@ -39,12 +39,18 @@ pub struct Mapped {
     pub added: Vec<SkuListing>,
     /// The listings that it removed or altered, each with the SKU that its id then stood for.
     pub removed: Vec<(SkuListing, Option<Id>)>,
+    /// The uncounted units that it took off sale, by listing.
+    #[serde(with = "formats::since_5")]
+    pub uncounted: Vec<(SkuListing, i64)>,
 }
 
 impl Mapped {
     /// Applies the SKU renames after log index `index`.
     pub(crate) fn follow(&mut self, renames: &Renames, index: u64) {
         self.added.iter_mut().for_each(|listing| renames.follow(&mut listing.sku, index));
+        for (listing, _) in &mut self.uncounted {
+            renames.follow(&mut listing.sku, index);
+        }
         for (listing, holder) in &mut self.removed {
             renames.follow(&mut listing.sku, index);
             *holder = holder.as_ref().map(|sku| renames.since(sku, index).into());

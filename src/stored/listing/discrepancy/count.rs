@@ -36,6 +36,11 @@ impl Discrepancy {
         self.uncounted = false;
     }
 
+    /// Makes the listing uncounted again, because its removal was cancelled.
+    pub const fn await_count(&mut self) {
+        self.uncounted = true;
+    }
+
     /// Records that the SKU was counted. Returns true if pushes had waited for that.
     pub fn mark_counted(&mut self) -> bool {
         let was_uncounted = core::mem::take(&mut self.uncounted);
@@ -57,7 +62,7 @@ impl Discrepancy {
         self.count_note = note;
     }
 
-    /// Sets the uncounted units that go back on sale when a closed channel reopens.
+    /// Sets the uncounted units that go back on sale when a closed channel reopens, or an unlink is undone.
     pub const fn set_uncounted_units(&mut self, units: Option<i64>) {
         self.uncounted_units = units;
     }

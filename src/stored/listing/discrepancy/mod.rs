@@ -96,7 +96,7 @@ impl Discrepancy {
         self.overwrite
     }
 
-    /// The units that an uncounted listing showed beyond the available ones when its channel was closed.
+    /// The units that an uncounted listing showed beyond the available ones before a closure or an unlink.
     #[must_use]
     pub const fn uncounted_units(&self) -> Option<i64> {
         self.uncounted_units
