@@ -177,7 +177,7 @@ pub(crate) async fn push(
     if let Some(through) = release_through {
         check_release(&admin, through).await?;
     }
-    let sku = request.sku;
+    let sku = request.sku.map(|sku| admin.sku(&sku));
     if sku.as_ref().is_some_and(|sku| sku.len() > NAME_LEN_MAX) {
         let reason = format!("at most {NAME_LEN_MAX} bytes");
         return Err(Problem::unprocessable("too_long", reason).at("sku"));

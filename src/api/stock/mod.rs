@@ -22,7 +22,7 @@ mod totals;
 mod value;
 
 use axum::extract::State;
-use state::allocation::matches;
+use state::allocation::policy::matches_sku;
 use state::limits::NAME_LEN_MAX;
 use state::{Data, Id};
 
@@ -114,7 +114,10 @@ fn is_short_for_lack_of_count(state: &state::State, sku: &str) -> bool {
 /// The beginning of all SKUs that the pattern can match. Comparing it is cheap.
 fn begins_with(filters: &SkuFilters) -> &str {
     let glob = filters.sku.as_deref().unwrap_or_default();
-    glob.split(['*', '?']).next().unwrap_or_default()
+    let plain = glob.split(['*', '?']).next().unwrap_or_default();
+    // An accent may be stored as one character with the letter before it.
+    let accent = plain.bytes().position(|byte| !byte.is_ascii());
+    accent.and_then(|at| plain.get(..at.saturating_sub(1))).unwrap_or(plain)
 }
 
 fn takes_any_quantity(filters: &SkuFilters) -> bool {
@@ -126,7 +129,7 @@ fn takes_all(filters: &SkuFilters) -> bool {
 }
 
 fn takes(filters: &SkuFilters, data: &Data, sku: &str) -> bool {
-    if !filters.sku.as_deref().is_none_or(|glob| matches(glob, sku)) {
+    if !filters.sku.as_deref().is_none_or(|glob| matches_sku(glob, sku)) {
         return false;
     }
     if takes_any_quantity(filters) {
@@ -335,7 +338,7 @@ mod tests {
                 ..SkuFilters::default()
             };
             let is_wanted =
-                |sku: &&String| !shortfall && glob.is_none_or(|glob| matches(glob, sku));
+                |sku: &&String| !shortfall && glob.is_none_or(|glob| matches_sku(glob, sku));
             let expected: Vec<String> = all.iter().filter(is_wanted).cloned().collect();
             assert_eq!(walked(&frozen, &mut wanted, 7), (expected, pages), "{glob:?} {shortfall}");
         }

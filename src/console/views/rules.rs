@@ -7,6 +7,7 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use types::limits::POLICIES_MAX;
 use types::policy::{check_selected, covers};
+use types::text::composed;
 
 use super::{Route, changes, channels};
 use crate::filters::{self, address};
@@ -172,6 +173,17 @@ impl Rules {
 
     /// The rule of this name. A new one starts with the values that apply to its first product.
     fn of(&self, name: &str, skus: BTreeSet<String>) -> Rule {
+        let known = self.policies.iter().flat_map(|rule| rule.skus.iter().chain([&rule.sku]));
+        let known: BTreeSet<&str> = known.map(String::as_str).collect();
+        let spellings: BTreeMap<String, &str> =
+            known.iter().map(|text| (composed(text).into_owned(), *text)).collect();
+        let respell = |typed: &str| {
+            let stored = known.get(typed).or_else(|| spellings.get(&*composed(typed)));
+            String::from(stored.copied().unwrap_or(typed))
+        };
+        let skus: BTreeSet<String> = skus.into_iter().map(|sku| respell(sku.as_str())).collect();
+        let name = respell(name);
+        let name = name.as_str();
         if let Some(own) = self.policies.iter().find(|rule| rule.sku == name) {
             return if skus.is_empty() { own.clone() } else { Rule { skus, ..own.clone() } };
         }
@@ -348,5 +360,7 @@ mod tests {
         assert_eq!(put("MUG", &[]), "MUG One TEE-? TEE-* *");
         assert_eq!(put("One", &["MUG", "TEE-XL"]), "MUG One TEE-? TEE-* *");
         assert_eq!(put("Two", &["CAP", "MUG", "TEE-XL"]), "Two TEE-? TEE-* *");
+        put("Tea", &["TH\u{c9}"]);
+        assert_eq!(put("THE\u{301}", &[]), "TH\u{c9} Tea Two TEE-? TEE-* *");
     }
 }

@@ -94,3 +94,15 @@ fn a_pattern_matches_each_spelling() {
         }
     }
 }
+
+// A rule that was saved before its product existed would never apply.
+#[test]
+fn a_selection_finds_a_later_sku_in_each_spelling() {
+    for (typed, stored) in [(1, 0), (0, 1), (2, 1)] {
+        let mut node = Node { now: START, ..Node::default() };
+        let skus = std::sync::Arc::new([SKUS[typed].to_string()].into());
+        node.apply(put_policies(vec![Policy { sku: "Sale".into(), skus, ..Policy::default() }]));
+        node.apply(movements(vec![receipt(stored)]));
+        assert!(node.state.data().policy_of(SKUS[stored]).is_some());
+    }
+}

@@ -143,4 +143,5 @@ async fn a_file_may_encode_accents_differently() {
     import(node, &csv.replace(one, two).replace("B,main,10", "B,main,12"), &[]);
     assert_eq!(units(node), [10, 12, 10, 10, 5]);
     assert_eq!(node.get("/v1/stock?search=e%CC%81").await["items"][0]["sku"], one);
+    assert_eq!(node.get("/v1/stock?sku=THE%CC%81").await["items"][0]["sku"], one);
 }

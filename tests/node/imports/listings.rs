@@ -561,7 +561,7 @@ async fn asked_twice(node: &Node) {
         for (path, key, body) in [
             ("/v1/listings", "l", &listing),
             ("/v1/allocations/rebalance", "b", &json!({})),
-            ("/v1/channels/apart/push", "u", &json!({ "sku": "MUG" })),
+            ("/v1/channels/apart/push", "u", &json!({ "sku": "MUG " })),
             ("/cluster/snapshot", "s", &json!({})),
             ("/cluster/members/1/promote", "m", &json!({})),
         ] {

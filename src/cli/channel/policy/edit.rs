@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use clap::Args;
 use serde_json::{Value, json};
-use state::allocation::matches;
-use state::allocation::policy::{Each, Policy, Weights, covers};
+use state::allocation::policy::{Each, Policy, Weights, covers, matches_sku};
+use state::links::names::composed;
 
 use config::PolicyConfig;
 
@@ -166,7 +166,8 @@ impl PolicyEdit {
         policies: &mut Vec<Policy>,
         channels: &[String],
     ) -> Result<Vec<String>, String> {
-        let (values, sku) = (self.values()?, self.sku.as_deref().unwrap_or("*"));
+        let name = spelling(policies, self.sku.as_deref().unwrap_or("*"));
+        let (values, sku) = (self.values()?, name.as_str());
         let is_known = |name: &&String| {
             channels.contains(name)
                 || policies.iter().flat_map(Policy::channels).any(|channel| channel == *name)
@@ -182,7 +183,8 @@ impl PolicyEdit {
             let (is_narrower, overlaps) = if before.skus.is_empty() {
                 (covers(sku, &before.sku), overlap(sku, &before.sku))
             } else {
-                let matching = before.skus.iter().filter(|selected| matches(sku, selected)).count();
+                let matching =
+                    before.skus.iter().filter(|selected| matches_sku(sku, selected)).count();
                 (matching == before.skus.len(), matching > 0)
             };
             if is_narrower {
@@ -210,6 +212,13 @@ impl PolicyEdit {
         }
         Ok(notes)
     }
+}
+
+/// A typed name, with its accents encoded as in the policies.
+pub(super) fn spelling(policies: &[Policy], typed: &str) -> String {
+    let names = policies.iter().flat_map(|policy| policy.skus.iter().chain([&policy.sku]));
+    let same = names.map(String::as_str).filter(|name| composed(name) == composed(typed));
+    same.min_by_key(|name| *name != typed).unwrap_or(typed).into()
 }
 
 /// Returns true if a policy applies to all SKUs of a pattern, or has the pattern as its name.
@@ -243,9 +252,9 @@ mod tests {
     // An exception for one SKU would be hidden by its selection, or change all of it.
     #[test]
     fn a_selection_is_changed_by_its_name_and_has_exceptions() {
-        let skus = Arc::new(BTreeSet::from(["CAP", "MUG"].map(String::from)));
+        let skus = Arc::new(BTreeSet::from(["CAP", "TH\u{c9}"].map(String::from)));
         let mut policies = vec![Policy { sku: "Sale".into(), skus, ..Policy::default() }];
-        for (sku, max) in [("Sale", "5"), ("MUG", "2"), ("S*", "9")] {
+        for (sku, max) in [("Sale", "5"), ("THE\u{301}", "2"), ("S*", "9")] {
             let edit = PolicyEdit {
                 sku: Some(sku.into()),
                 max: Some(max.into()),
@@ -257,7 +266,7 @@ mod tests {
             policies.iter().map(|policy| super::super::list::row(policy).join("|")).collect();
         assert_eq!(
             found,
-            ["MUG|shared|-|-|2|-", "Sale (2 selected)|shared|-|-|5|-", "S*|shared|-|-|9|-"]
+            ["TH\u{c9}|shared|-|-|2|-", "Sale (2 selected)|shared|-|-|5|-", "S*|shared|-|-|9|-"]
         );
     }
 

@@ -130,6 +130,7 @@ pub(crate) async fn run(command: PolicyCommand) -> Result<(), CommandError> {
         PolicyCommand::Remove { pattern, consent, target } => {
             let response = Policies::read(&target).await?;
             let mut rules = response.rules();
+            let pattern = edit::spelling(&rules, &pattern);
             rules.retain(|policy| policy.sku != pattern);
             if rules.len() == response.policies.len() {
                 let reason = format!("there is no policy {pattern:?}: see `stockraft policy list`");

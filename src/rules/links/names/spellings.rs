@@ -7,10 +7,12 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use crate::Data;
+use crate::allocation::policy::Policy;
 use crate::changes::{ActionRequest, ChangeRows, ChangeStep, ChannelSetting, Setting};
 use crate::channel::{Channel, Definition};
 use crate::command::{ApiRequest, Command, Fact, Segment};
 use crate::erp::ErpFact;
+use crate::links::names::composed;
 use crate::machine::{Engine, Work};
 use crate::notices::NoticeEvent;
 
@@ -19,6 +21,19 @@ impl Data {
     #[must_use]
     pub fn location_named<'a>(&'a self, name: &'a str) -> &'a str {
         self.names.locations.find(name).unwrap_or(name)
+    }
+
+    /// Gives selected SKUs their stored names. A future SKU gets composed accents, which match each spelling.
+    fn respell_selection(&self, policy: &mut Policy) {
+        let selected = policy.skus.iter().map(|text| {
+            let sku = self.sku_named(text);
+            if self.stock.get(sku).is_some() {
+                String::from(sku)
+            } else {
+                composed(sku).into_owned()
+            }
+        });
+        policy.skus = Arc::new(selected.collect());
     }
 
     /// Gives the locations of a channel their stored spelling.
@@ -79,14 +94,13 @@ impl Engine {
             } => {
                 for policy in policies {
                     sku(&mut policy.sku);
-                    let selected = policy.skus.iter().cloned().map(|mut name| {
-                        sku(&mut name);
-                        name
-                    });
-                    policy.skus = Arc::new(selected.collect());
+                    self.data.respell_selection(policy);
                 }
             }
-            Command::Seed { channels, locations, .. } => {
+            Command::Seed { channels, policies, locations } => {
+                for policy in policies {
+                    self.data.respell_selection(policy);
+                }
                 locations
                     .iter_mut()
                     .chain(channels.values_mut().flat_map(locations_of))

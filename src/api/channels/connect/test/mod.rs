@@ -55,7 +55,7 @@ fn choose_listing(data: &Data, channel: &str, sku: Option<&str>) -> Option<Strin
         data.listed_on(channel, sku).map(|(key, _)| key.name(&sku.into()).to_string()).collect()
     };
     let all: Vec<String> = match sku {
-        Some(sku) => names(sku),
+        Some(sku) => names(data.sku_named(sku)),
         None => data.stock.iter().flat_map(|(sku, _)| names(sku)).take(CANDIDATES_MAX).collect(),
     };
     all.into_iter().rev().max_by_key(|name| data.check_testable(channel, name).ok())
