@@ -18,6 +18,7 @@
 //! | `settings` | mail, chats, backups, endpoints and tokens that the cluster keeps |
 //! | `cluster` | members, backups, probes and metrics |
 //! | `openapi` | the `OpenAPI` document, its examples, and the reference page |
+//! | `wording` | counts and stored reasons in texts for people |
 //! | `http` | shared: tokens, routes, parsing, proposals, views and errors |
 #![forbid(unsafe_code)]
 
@@ -37,6 +38,7 @@ pub mod people;
 mod queue;
 mod settings;
 mod stock;
+mod wording;
 
 use std::convert::Infallible;
 use std::sync::atomic::AtomicBool;

@@ -266,7 +266,7 @@ pub enum PushError {
         wait_ms: u64,
     },
     /// The channel certainly did nothing. A later call may succeed.
-    #[error("refused: {0}")]
+    #[error("{0}")]
     Refused(String),
     /// One of several rows is at fault, and the channel does not say which.
     #[error("one of the rows is at fault: {0}")]

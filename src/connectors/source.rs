@@ -167,7 +167,7 @@ pub trait OrderSource: Send + Sync + 'static {
 
     /// The places that the channel lists.
     async fn places(&self) -> Result<Vec<ListedPlace>, ApiError> {
-        Err(ApiError::Refused("channels of this kind have one place".into()))
+        Err(ApiError::Refused("shops of this kind have one location".into()))
     }
 
     /// The id that orders name for the place which pushes reach without `api.location_id`; `None` if the account does not say.

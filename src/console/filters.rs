@@ -128,7 +128,7 @@ pub(crate) fn product(
 /// `{{ note|told }}`: a sentence of the API, with its times in the browser's zone.
 #[askama::filter_fn]
 pub(crate) fn told(text: impl Display, _: &dyn Values) -> askama::Result<Safe<String>> {
-    with_times(&sentence(&model::labels::labelled(&text.to_string())))
+    with_times(&sentence(&crate::wording::labelled(&text.to_string())))
 }
 
 /// `{{ effect|timed }}`: a finished sentence, with its times in the browser's zone.
@@ -150,7 +150,7 @@ pub(crate) fn worded(
 /// `{{ reason|labelled }}`: an error or a fix, with labels in place of setting keys.
 #[askama::filter_fn]
 pub(crate) fn labelled(text: impl Display, _: &dyn Values) -> askama::Result<String> {
-    Ok(model::labels::labelled(&text.to_string()))
+    Ok(crate::wording::labelled(&text.to_string()))
 }
 
 /// `{{ fix|with_code }}`: a text for operators, with the parts between backticks as code.

@@ -11,6 +11,7 @@
 //! | `menu` | the entries of the menu, by role |
 //! | `login`, `access`, `sessions` | signing in, the check against other sites, and actions that count once |
 //! | `filters` | numbers, times, names and addresses in templates |
+//! | `wording` | a merchant's words for stored refusals and reasons |
 //! | `guide` | the merchant's guide, which **Help** shows |
 //! | `assets`, `static/` | the style and the script. `console.js` lists the attributes that templates can use |
 #![forbid(unsafe_code)]
@@ -25,6 +26,7 @@ mod reply;
 mod sessions;
 mod views;
 mod visit;
+mod wording;
 #[cfg(test)]
 mod wording_tests;
 

@@ -85,7 +85,7 @@ pub(crate) async fn sign_in(
     let (sign, minutes) = (if offset < 0 { '-' } else { '+' }, offset.unsigned_abs());
     let zone = zone.unwrap_or_else(|| format!("{sign}{:02}:{:02}", minutes / 60, minutes % 60));
     let line = if let Some(token) = token.as_deref().map(str::trim) {
-        let unknown = "This node does not know that token, or it lacks the scope “read”.";
+        let unknown = "This server does not know that token, or it lacks the scope “read”.";
         let identity =
             details(console, parts, token).await?.ok_or_else(|| Rejection::new(unknown))?;
         let value = access::random()?;

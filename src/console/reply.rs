@@ -10,9 +10,9 @@ use crate::assets::VERSION;
 use crate::filters::{self, sentence};
 use crate::menu::{self, MenuLink};
 use crate::visit::{Visit, header};
+use crate::wording::labelled;
 use model::access::TokenDetails;
 use model::errors::worded;
-use model::labels::labelled;
 use model::problem::{InputError, ProblemParameters, RequestOption};
 
 /// The result of a view.
@@ -121,7 +121,7 @@ impl Rejection {
 
     pub(crate) fn internal(error: &dyn Display) -> Self {
         tracing::error!(%error, "a request to the console failed");
-        Self::with(StatusCode::INTERNAL_SERVER_ERROR, format!("This node failed: {error}."))
+        Self::with(StatusCode::INTERNAL_SERVER_ERROR, format!("This server failed: {error}."))
     }
 
     /// An error of the API, with a cure where a merchant needs another one than a program.

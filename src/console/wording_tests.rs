@@ -2,10 +2,10 @@
 
 use serde_json::json;
 
+use crate::wording::labelled;
 use model::Named as _;
 use model::conditions::Code;
 use model::errors::{CodedError, decode, decode_each, worded, worded_each};
-use model::labels::labelled;
 use types::errors::{self, ErrorCode};
 
 /// Words an error from its codes alone.
@@ -109,4 +109,14 @@ fn only_a_whole_key_is_labelled() {
         labelled("Check api.base_url, and set `poll.every`.\nBoth sites use api.login.example."),
         "Check the shop's address, and set “Poll interval”.\nBoth sites use api.login.example."
     );
+}
+
+// These refusals have no code, and a SKU may contain an operator's term.
+#[test]
+fn a_stored_refusal_names_servers() {
+    assert_eq!(
+        labelled("Not all nodes know stocktakes yet."),
+        "Not all servers support stocktakes yet."
+    );
+    assert_eq!(labelled("a node holds \"mesh node\""), "a server holds \"mesh node\"");
 }

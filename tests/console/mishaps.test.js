@@ -126,7 +126,7 @@ test("a file of 50 MB is previewed and booked", async () => {
   const patience = { timeout: 180_000 };
   await second.getByRole("button", { name: "Apply" }).click(patience);
   await second.getByText("Applied:").first().waitFor(patience);
-  await sees(second, "Applied: 1500 units added to 500 stock levels");
+  await sees(second, "Applied: 1,500 units added to 500 stock levels");
   await second.close();
 });
 

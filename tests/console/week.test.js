@@ -144,7 +144,7 @@ task("receive 50 lines", async () => {
   assert.doesNotMatch(await page.locator("#preview").innerText(), /--new-skus/);
   await type(field("List"), lines);
   await click(role("button", "Show the differences"));
-  await sees(page, "1200 units added to 50 stock levels");
+  await sees(page, "1,200 units added to 50 stock levels");
   await inspect(page, "receive");
   await click(role("button", "Apply"));
   await bothShow({ "SIM-011": 44, "SIM-060": 44 });

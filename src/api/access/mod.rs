@@ -118,7 +118,7 @@ async fn revoke(
     let (credential, entry) =
         found.ok_or_else(|| Problem::missing("no access has this id: it may have ended".into()))?;
     if entry.in_file {
-        let reason = "the config file has this token: remove it there, on each node";
+        let reason = "the config file has this token: remove it there, on each server";
         return Err(Problem::conflict("set_in_file", reason.into()));
     }
     crate::changes::history::rename(

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::text::counted;
+use crate::wording::counted;
 use model::conditions::Condition;
 use state::Data;
 

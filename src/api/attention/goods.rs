@@ -13,8 +13,8 @@ use super::items::{named, product};
 use crate::channels::erp::Warehouses;
 use crate::http::calendar::Calendar;
 use crate::stock::documents::is_overdue;
+use crate::wording::counted;
 use crate::{changes, feeds};
-use base::text::counted;
 use model::conditions::Condition;
 
 /// The newest changes among which one that broke off is looked for.

@@ -5,6 +5,7 @@ use state::Data;
 use state::links::catalogue::CatalogueEntry;
 use state::notices::attention::ItemKey;
 
+use crate::wording::alert_reason;
 use base::clock::rfc3339;
 use model::Named as _;
 use model::attention::{AttentionGroup, AttentionItem, AttentionKind};
@@ -108,7 +109,7 @@ pub(crate) fn item(condition: Condition) -> AttentionItem {
         cure: String::new(),
         cure_codes: Vec::new(),
         reason_codes: Vec::new(),
-        reason: reason.map(|reason| isolated(one_line(&reason, TEXT_LEN_MAX))),
+        reason: reason.map(|reason| isolated(one_line(&alert_reason(reason), TEXT_LEN_MAX))),
         since: since.map(rfc3339),
         units: parameters.get("units").and_then(|units| units.parse().ok()),
         parameters,

@@ -70,7 +70,7 @@ async fn start(
     {
         return Err(Problem::conflict(
             "no_api",
-            format!("{name:?} has no api, so it cannot be audited"),
+            format!("{name:?} has no API, so it cannot be audited"),
         ));
     }
     // The ledger's request goes first, because the others wait for the readings that it starts.

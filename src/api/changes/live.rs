@@ -19,9 +19,10 @@ use crate::channels::pushes::{changeable, shown};
 use crate::http::extract::{Json, Path, Query};
 use crate::http::view::count;
 use crate::imports::run::{begun, patiently};
+use crate::wording::{counted, part_of};
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
-use base::text::counted;
+use base::text::grouped;
 use model::changes::DryRun;
 use model::manage::{ListingDifference, LiveChannel, LivePreview};
 
@@ -125,15 +126,17 @@ impl Comparison {
             (preview.unread, "not read yet"),
             (preview.uncounted, "never counted"),
         ];
-        let figures =
-            figures.iter().filter(|(n, _)| *n > 0).map(|(n, what)| format!(", {n} {what}"));
+        let figures = figures
+            .iter()
+            .filter(|(n, _)| *n > 0)
+            .map(|(n, what)| format!(", {} {what}", grouped(n)));
         let all = counted(count(self.quantities.len()), "listing");
         preview.summary =
             format!("{name} goes live with {all}{}", figures.collect::<Vec<_>>().concat());
         if is_many(preview.to_zero, on_sale) {
             preview
                 .large
-                .push(format!("{} of {on_sale} listings at {name} go to 0", preview.to_zero));
+                .push(format!("{} listings at {name} go to 0", part_of(preview.to_zero, on_sale)));
         }
         preview.oldest_reading = self.oldest_reading.map(rfc3339);
     }

@@ -16,9 +16,10 @@ use crate::http::view::{count, nearest};
 use crate::imports::details;
 use crate::stock::documents::transit::RehearsedChange;
 use crate::stock::location_kinds::master_warning;
+use crate::wording::{counted, part_of, signed};
 use crate::{AdminApi, Problem};
 use base::clock::now_ms;
-use base::text::counted;
+use base::text::grouped;
 use model::changes::{
     ChannelEffect, FieldDifference, LevelDifference, ListingEffect, NewName, Preview,
 };
@@ -322,29 +323,29 @@ impl Sums {
             .find(|difference| difference.after - difference.before > HUGE_INCREASE);
         let large = [
             is_many(emptied, stocked)
-                .then(|| format!("{emptied} of {stocked} levels with stock go to 0")),
-            is_large_fall(down, units).then(|| format!("{down} of {units} units are taken off")),
-            is_large_increase(up, units).then(|| format!("{up} units are added to {units}")),
+                .then(|| format!("{} levels with stock go to 0", part_of(emptied, stocked))),
+            is_large_fall(down, units)
+                .then(|| format!("{} units are taken off", part_of(down, units))),
+            is_large_increase(up, units)
+                .then(|| format!("{} units are added to {}", grouped(up), grouped(units))),
             huge.map(|difference| {
-                format!("{:?} rises to {} units", difference.sku, difference.after)
+                format!("{:?} rises to {} units", difference.sku, grouped(difference.after))
             }),
             (is_many(new, skus) && !before.stock.is_empty())
-                .then(|| format!("{new} of {skus} SKUs are new")),
+                .then(|| format!("{} SKUs are new", part_of(new, skus))),
         ];
         preview.large.extend(large.into_iter().flatten());
         for (channel, (effect, was_on_sale)) in channels {
             if is_many(effect.to_zero, was_on_sale) {
-                let to_zero = effect.to_zero;
-                preview
-                    .large
-                    .push(format!("{to_zero} of {was_on_sale} listings at {channel} go to 0"));
+                let to_zero = part_of(effect.to_zero, was_on_sale);
+                preview.large.push(format!("{to_zero} listings at {channel} go to 0"));
             }
             let is_concerned = effect.changed + effect.added + effect.removed > 0;
             preview.channels.extend(is_concerned.then_some(ChannelEffect { channel, ..effect }));
         }
         let others = [
-            (committed != 0).then(|| format!("{committed:+} committed")),
-            (incoming != 0).then(|| format!("{incoming:+} incoming")),
+            (committed != 0).then(|| format!("{} committed", signed(committed))),
+            (incoming != 0).then(|| format!("{} incoming", signed(incoming))),
             (described > 0).then(|| {
                 format!("{} with a new name, barcode or picture", counted(described, "SKU"))
             }),

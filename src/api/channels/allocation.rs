@@ -14,7 +14,9 @@ use state::{Command, Data, Reply};
 use utoipa::ToSchema;
 
 use crate::http::extract::{Json, Path, Query, RequestBody};
+use crate::wording::part_of;
 use crate::{AdminApi, Problem, imports, orders};
+use base::text::grouped;
 use model::changes::{DryRun, Preview};
 use model::manage::{ChannelRemoval, RemovalProgress};
 
@@ -161,9 +163,10 @@ fn warnings(data: &Data) -> Vec<String> {
     for (n, (count, example)) in too_large.into_iter().enumerate() {
         if let Some((channel, sku, units, share)) = example {
             warnings.push(format!(
-                "{}: in {count} listings the buffer is larger than the share, so they show 0: {sku:?} at {channel}, \
+                "{}: in {} listings the buffer is larger than the share, so they show 0: {sku:?} at {channel}, \
                  {units} of {share}",
-                name(n)
+                name(n),
+                grouped(count)
             ));
         }
     }
@@ -178,10 +181,8 @@ fn warnings(data: &Data) -> Vec<String> {
     }
     for ((n, channel), Closed { stocked, closed }) in closed(data) {
         if closed * 2 > stocked {
-            warnings.push(format!(
-                "{}: {channel} shows 0 for {closed} of {stocked} listings that have stock",
-                name(n)
-            ));
+            let (rule, part) = (name(n), part_of(closed, stocked));
+            warnings.push(format!("{rule}: {channel} shows 0 for {part} listings that have stock"));
         }
     }
     warnings

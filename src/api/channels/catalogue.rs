@@ -255,7 +255,7 @@ pub(crate) async fn read(
     {
         return Err(Problem::conflict(
             "no_api",
-            format!("{channel:?} has no api that can be asked"),
+            format!("{channel:?} has no API that can be asked"),
         ));
     }
     request(&admin, &channel, CatalogueRequest::Read).await

@@ -15,8 +15,8 @@ use super::names::{self, Locations};
 use super::upload::Upload;
 use crate::Problem;
 use crate::http::view::{count, nearest};
+use crate::wording::counted;
 use base::clock::rfc3339;
-use base::text::counted;
 use model::changes::{
     LocationQuery, ReceiptDetails, ReceiptLineDetails, ReceiptQuery, ReceiptSummary,
 };

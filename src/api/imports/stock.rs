@@ -254,7 +254,8 @@ impl LevelPlan<'_> {
             && self.data.level(&level.sku, &level.location).is_some();
         if !is_own {
             reading.assume(
-                "rows that were exported for another cluster or level are set as they stand".into(),
+                "rows that were exported for another installation or level are set as they stand"
+                    .into(),
             );
             return check_units("quantity", row.units, false).map(|()| Some(row.units));
         }

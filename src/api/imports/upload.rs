@@ -18,7 +18,8 @@ use tokio::time::timeout;
 
 use crate::Problem;
 use crate::http::view::count;
-use base::text::counted;
+use crate::wording::counted;
+use base::text::grouped;
 use model::changes::{FieldColumn, FileLayout, FileQuery, LayoutKind};
 
 /// Most bytes of a file, and of the cells of a workbook: a million movements of an export as JSON.
@@ -172,8 +173,9 @@ impl Upload {
             return Ok(());
         }
         let all = counted(reading.bad + count(rows), "row");
-        let verdict = (reading.bad > 1 || !fix.is_empty())
-            .then(|| format!("{} of {all} are wrong: nothing was imported{fix}", reading.bad));
+        let verdict = (reading.bad > 1 || !fix.is_empty()).then(|| {
+            format!("{} of {all} are wrong: nothing was imported{fix}", grouped(reading.bad))
+        });
         let lines: Vec<_> = reading
             .errors
             .iter()

@@ -12,9 +12,9 @@ use state::{Amount, Data, Id};
 
 use crate::http::extract::{Json, Query};
 use crate::http::view::each;
+use crate::wording::counted;
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
-use base::text::counted;
 use model::orders::OrderSummary;
 use model::page::{ListPage, Paging};
 use model::stock::{Preorder, PreorderQueue};

@@ -80,7 +80,10 @@ async fn silence_is_told_from_no_connection() {
         listener.local_addr().unwrap().port()
     };
     let api = ChannelApi::new(&format!("http://127.0.0.1:{port}")).unwrap();
-    assert!(matches!(api.send(ApiCall::get("/")).await, Err(NoResponse::Unsent(_))));
+    let Err(NoResponse::Unsent(reason)) = api.send(ApiCall::get("/")).await else {
+        panic!("a closed port must leave the call unsent");
+    };
+    assert_eq!(crate::PushError::from(NoResponse::Unsent(reason.clone())).to_string(), reason);
 }
 
 /// A secret that is sent in clear text is no secret. An API at a URL with a query cannot have paths.

@@ -184,7 +184,7 @@ pub(crate) fn split_url(
     base_url: &str,
     domain: &str,
 ) -> Result<(String, String), String> {
-    let foreign = || format!("a document's URL is not one of the channel's storage (*{domain})");
+    let foreign = || format!("a document's URL is outside the shop's storage (*{domain})");
     let uri: Uri = url.parse().map_err(|_| foreign())?;
     let base: Uri = base_url.parse().map_err(|_| foreign())?;
     let (scheme, authority) = (uri.scheme_str(), uri.authority().ok_or_else(foreign)?);

@@ -176,7 +176,7 @@ impl ChannelSettings {
 
     fn table(&self) -> Result<Table, String> {
         if self.values.len() > KEYS_MAX {
-            return Err(format!("a channel has at most {KEYS_MAX} settings"));
+            return Err(format!("a shop has at most {KEYS_MAX} settings"));
         }
         let mut all = Table::new();
         for (key, text) in &self.values {
@@ -192,7 +192,7 @@ impl ChannelSettings {
                 }
                 Some("former_secrets") if path.is_empty() => continue,
                 Some("secrets" | "name" | "kind") if path.is_empty() => {
-                    return Err(format!("{key}: a connected channel has no such key"));
+                    return Err(format!("{key}: a connected shop has no such key"));
                 }
                 last => (last.unwrap_or_default(), value_of(key, text)?),
             };

@@ -69,7 +69,7 @@ const CREDENTIALS: &str = "Check the store's address and the credentials, and th
     another organisation needs the store's consent: give its redirect URL as api.redirect_url, with --consent";
 /// The advice for a 403. Source: shopify.dev, "Restrict API access with an IP allowlist".
 pub(super) const ALLOWLIST: &str = "Check that the app's IP allowlist, under Settings in the Dev Dashboard, has the public \
-    address of each node, and that the app is installed";
+    address of each server, and that the app is installed";
 /// The scopes without which the channel cannot work, each with its use.
 pub(super) const NEEDED: [(&str, &str); 4] = [
     ("read_orders", "orders cannot be read"),

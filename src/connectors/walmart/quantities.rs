@@ -36,7 +36,7 @@ pub(super) const FEED_ROWS_MAX: usize = 5_000;
 const WAIT_MS_MAX: u64 = 60_000;
 pub(super) const NOT_FOUND: &str = "Walmart knows no such SKU, or has not taken it in yet: map it to the SKU of a published item, \
      or push it again later";
-pub(super) const NO_NODE: &str = "Walmart has not one ship node for it: set location_id to its ship node, in the channel's api or in \
+pub(super) const NO_NODE: &str = "Walmart has no single ship node for it: enter one as api.location_id, or as the location of \
      the SKU's listing";
 const THIRD_PARTY: &str = "a third party (3PL) or Walmart runs this ship node. Its stock is a read-only location, and gets no \
      quantity. Remove the row with this location_id";

@@ -7,10 +7,10 @@ use super::{Route, channels, files};
 use crate::filters::{self, address, counted, isolated};
 use crate::reply::{self, Done, Outcome, Rejection, Reply};
 use crate::visit::Visit;
+use crate::wording::{capitalised, labelled, plain};
 use client::calls;
 use model::changes::{ChangeDetails, ChangeStatus, ChangeType, DryRun, Undone};
 use model::channels::ChannelDetails;
-use model::labels::labelled;
 use model::movements::MovementDetails;
 use model::page::{ListPage, Paging};
 
@@ -80,6 +80,7 @@ pub(super) async fn links(
         } else {
             None
         };
+        movement.reason = movement.reason.as_deref().map(plain);
         if counted.is_some() {
             movement.reference = None;
         }
@@ -101,10 +102,21 @@ fn title(change: &ChangeDetails) -> String {
         SETTING_NOUNS
             .iter()
             .fold(change.name.clone(), |name, &(prefix, noun)| name.replace(prefix, noun))
-    } else if change.kind == ChangeType::Policies || change.name.is_empty() {
-        kind(change).into()
+    } else if change.kind == ChangeType::Policies {
+        "Changed the rules".into()
     } else {
-        format!("{}: {}", kind(change), change.name)
+        import_title(kind(change), &change.name)
+    }
+}
+
+/// The title of an import. The API gives a default name to one without a file.
+fn import_title(kind: &str, name: &str) -> String {
+    if matches!(name, "" | "upload") {
+        kind.into()
+    } else if name.starts_with("links of ") || name.starts_with("opening count of ") {
+        capitalised(name)
+    } else {
+        format!("{kind}: {name}")
     }
 }
 
@@ -209,4 +221,16 @@ async fn undo(visit: &Visit) -> Outcome {
         _ => Done::new(format!("Being undone: {name}.")),
     };
     Ok(done.then(page_of(change.id)).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::import_title;
+
+    // The list would read "Links: links of eu".
+    #[test]
+    fn a_default_name_does_not_repeat_its_kind() {
+        let titles = ["upload", "links of eu", "eu.csv"].map(|name| import_title("Links", name));
+        assert_eq!(titles, ["Links", "Links of eu", "Links: eu.csv"]);
+    }
 }

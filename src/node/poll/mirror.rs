@@ -160,7 +160,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             let listings = stocked.entry(place.name.clone()).or_default();
             let Err(reason) = self.read_mirror(stock, &place, listings).await else { continue };
             if self.is_in_use(&place) || self.has_fulfilled_listings() {
-                self.failed(&reason, "the stock that the channel keeps cannot be read");
+                self.failed(&reason, "the stock that the shop keeps cannot be read");
                 outcome = Err(reason);
             }
         }

@@ -490,10 +490,10 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let record = match self.source.order(order).await {
             Ok(Some(record)) => record,
             Ok(None) if is_given_up => {
-                self.deleted(order).unwrap_or_else(|| given_up("the channel does not know it"))
+                self.deleted(order).unwrap_or_else(|| given_up("the shop does not know it"))
             }
             // A channel may report an order before its API shows it: eBay waits for the payment.
-            Ok(None) => return Err(ApiError::Refused("the channel does not know it".into()).into()),
+            Ok(None) => return Err(ApiError::Refused("the shop does not know it".into()).into()),
             Err(ApiError::Refused(reason)) if is_given_up => given_up(&reason),
             Err(error) => return Err(error.into()),
         };

@@ -45,11 +45,11 @@ impl PagesRead {
         let is_new = content.is_some_and(|content| self.contents.insert(content));
         self.fruitless = if is_new { 0 } else { self.fruitless + 1 };
         let reason = if !self.names.insert(connectors::key(next.as_bytes())) {
-            "the channel names a page as the next that was read before".into()
+            "the shop names a page as the next that was read before".into()
         } else if self.fruitless >= FRUITLESS_MAX {
             format!("{FRUITLESS_MAX} pages in a row had nothing new, and each named a next one")
         } else if self.names.len() >= PAGES_MAX {
-            format!("the channel names more than {PAGES_MAX} pages; a shorter poll.reach has fewer")
+            format!("the shop names more than {PAGES_MAX} pages; a shorter poll.reach has fewer")
         } else {
             return Ok(());
         };
@@ -72,7 +72,7 @@ impl PagesRead {
         let (pages, fruitless) = (self.names.len(), self.fruitless);
         (!self.pause().is_zero()).then(|| {
             format!(
-                "a poll has read {pages} pages, the last {fruitless} with nothing new, and the channel names further \
+                "a poll has read {pages} pages, the last {fruitless} with nothing new, and the shop names further \
                  ones. It goes on slowly"
             )
         })

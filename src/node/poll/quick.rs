@@ -223,10 +223,10 @@ impl QuickPolls {
                 (self.while_unsubscribed, "its webhooks cannot be subscribed to")
             }
             _ if path == WebhookPath::Broken && self.while_broken.is_some() => {
-                (self.while_broken, "webhooks go to a lost node")
+                (self.while_broken, "webhooks go to a lost server")
             }
             _ if path == WebhookPath::Doubtful && self.while_doubtful.is_some() => {
-                (self.while_doubtful, "webhooks may go to a lost node")
+                (self.while_doubtful, "webhooks may go to a lost server")
             }
             (None, Punctuality::Late) if !self.has_polls_only => {
                 (None, "webhooks are late: set poll.quick to poll sooner")
@@ -259,10 +259,10 @@ impl QuickPolls {
         let sells = self.changed.is_some_and(|at| at.elapsed() < SELLS_FOR);
         let took = self.took.iter().min().copied().unwrap_or_default();
         let bounds = [
-            (took * if sells { SELLING_PARTS } else { IDLE_PARTS }, "the channel responds slowly"),
-            (allowed.interval_min(), "the channel's rate allows no more"),
+            (took * if sells { SELLING_PARTS } else { IDLE_PARTS }, "the shop responds slowly"),
+            (allowed.interval_min(), "the shop's rate allows no more"),
             (self.erp_interval_min, "it is idle, and its tills take a second call"),
-            (self.after_limit, "the channel limited the calls"),
+            (self.after_limit, "the shop limited the calls"),
             (self.after_failure, "the last poll failed"),
         ];
         bounds.into_iter().max_by_key(|(min, _)| *min).unwrap_or_default()

@@ -78,7 +78,7 @@ impl Gate for CallPermit {
             }
             match &self.own {
                 Some(own) if own.is_held() => Ok(Some(own.epoch)),
-                Some(_) => Err("the lease is over: another node may push to the channel".into()),
+                Some(_) => Err("the lease is over: another server may update the shop".into()),
                 None => Ok(None),
             }
         };

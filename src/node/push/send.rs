@@ -24,7 +24,7 @@ use connectors::{OfferAddress, PushError, QuantityRow, RowOutcome};
 
 /// The reason shown for a listing without a location.
 pub(crate) const NO_LOCATION: &str =
-    "no location: set location_id in the channel's api or in the SKU's listing";
+    "no location: set api.location_id, or the location of the SKU's listing";
 /// How often a push without an answer is sent, if the channel recognises repetitions.
 const SEND_TRIES: u32 = 3;
 /// Failed readings in a row, after which unknown outcomes are left to the next epoch.
@@ -365,8 +365,8 @@ impl<A: ClusterView> Pusher<A> {
                 let channel = self.channel.name.clone();
                 let reason = without_secrets(reason);
                 let cause = format!(
-                    "the channel does not accept our credentials: {reason}. They are tried again every 5 \
-                     minutes. New ones are read when the node reloads its config (SIGHUP); those in the \
+                    "the shop does not accept our credentials: {reason}. They are tried again every 5 \
+                     minutes. New ones in a config file are read when the server reloads it; those in the \
                      environment need a restart"
                 );
                 self.propose_best_effort(Command::Pause {

@@ -175,7 +175,7 @@ impl Endpoint {
             self.settle(leased.iter().map(|leased| leased.lease).zip(&outcomes).collect()).await;
             if outcomes.contains(&PostOutcome::Gone) {
                 let reason =
-                    "it answered 410: nothing is pushed to it until this node starts again";
+                    "it answered 410: nothing is sent to it until this server starts again";
                 return tracing::error!(endpoint = name, "{reason}");
             }
         }

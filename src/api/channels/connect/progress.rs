@@ -14,8 +14,9 @@ use state::channel::Channel;
 use state::channel::connections::{Connection, Stage, SubscriptionCheck};
 
 use crate::http::extract::{Json, Path};
+use crate::wording::{counted, part_of};
 use crate::{AdminApi, Problem};
-use base::text::counted;
+use base::text::grouped;
 use model::errors::decode;
 use types::errors;
 
@@ -140,7 +141,7 @@ fn steps(
     let unlinked = match catalogue.unlinked {
         unlinked if unlinked == 0 || reached == Stage::Catalogue => String::new(),
         unlinked => {
-            format!("; {unlinked} without a link")
+            format!("; {} without a link", grouped(unlinked))
         }
     };
     let orders = if !connection.is_polled {
@@ -148,18 +149,18 @@ fn steps(
     } else if reached > Stage::Orders {
         "the open orders are taken over".into()
     } else {
-        format!("being read; {} recorded in all shops", data.orders.entries().len())
+        format!("being read; {} recorded in all shops", grouped(data.orders.entries().len()))
     };
     let quantities = match (reached, state.failures().count(name)) {
         (Stage::Catalogue | Stage::Orders | Stage::Readings, _) => {
-            format!("{} of {} read", counts.listed - counts.unread, counts.listed)
+            format!("{} read", part_of(counts.listed - counts.unread, counts.listed))
         }
         (Stage::LateOrders(_) | Stage::Fetching, _) => {
             "read; asking for the orders that came meanwhile".into()
         }
         (_, 0) => "read".into(),
         (_, failing) => {
-            format!("read, except {failing}")
+            format!("read, except {}", grouped(failing))
         }
     };
     let opening = match counts.uncounted {

@@ -80,7 +80,8 @@ impl RequestedConnection {
             let replica = admin.read();
             let (data, now) = (replica.state().data(), base::clock::now_ms());
             if replica.state().before_0_3() || !data.seeded {
-                let reason = "shops can be connected once the cluster is founded, and all its servers run release 0.3";
+                let reason =
+                    "shops can be connected once all servers are set up, and run release 0.3";
                 return Err(Problem::not_begun(reason.into()));
             }
             let draft = data.connections.drafts.get(name).filter(|draft| now < draft.until);
@@ -96,7 +97,7 @@ impl RequestedConnection {
             .kind
             .or(previous.as_ref().map(|definition| definition.kind.clone()))
             .or(draft.as_ref().map(|draft| draft.kind.clone()));
-        let kind = ChannelKind::parse(&kind.ok_or_else(|| wrong("kind: a new channel needs it"))?)
+        let kind = ChannelKind::parse(&kind.ok_or_else(|| wrong("kind: a new shop needs it"))?)
             .map_err(wrong)?;
         if let Some(other) = previous.as_ref().filter(|definition| definition.kind != kind.name()) {
             return Err(wrong(format!(

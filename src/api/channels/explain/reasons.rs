@@ -154,9 +154,7 @@ impl ExplainPath<'_> {
         let Self { data, channel, listing, allocation, .. } = self;
         let channel = data.channels.get(*channel)?;
         if let Some(error) = &listing.push.error() {
-            return Some(format!(
-                "the shop refused the last call: {error}. Fix that, and try again"
-            ));
+            return Some(format!("the last update failed: {error}. Fix that, and try again"));
         }
         if !channel.definition.pushes {
             return Some("this shop gets no quantities".into());

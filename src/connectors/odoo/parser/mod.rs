@@ -106,8 +106,7 @@ pub fn parse(_headers: &HeaderMap, body: Verified<'_>, settings: &MoveSettings) 
         }
         "stock.move" if settings.polled && names_new_location(&record, settings) => {
             Ok(ParseResult::Ignored(
-                "whether the location is one of the ledger's is not known yet: polling tells"
-                    .into(),
+                "it is not known yet whether the location is one of yours: polling tells".into(),
             ))
         }
         // It may never come true. And who reads the shelf right after it finds the old quantity, and would correct it.
@@ -124,7 +123,7 @@ pub fn parse(_headers: &HeaderMap, body: Verified<'_>, settings: &MoveSettings) 
             if settings.polled {
                 Ok(ParseResult::Ignored(reason.into()))
             } else {
-                Err(format!("{reason}. Give the channel an api, or record it by hand"))
+                Err(format!("{reason}. Connect Odoo with an API key, or record it by hand"))
             }
         }
         "stock.move" => moved(&record, settings, &Picked::new()).map(ParseResult::from),
@@ -300,9 +299,9 @@ fn way<'a>(
     let end = |field| required(many2one(record, field)?, field);
     let (from, to) = (end("location_id")?, end("location_dest_id")?);
     Ok(Ok(match (settings.location(from), settings.location(to)) {
-        (None, None) => return Ok(Err("it moves outside of the ledger's locations")),
+        (None, None) => return Ok(Err("it moves outside of your locations")),
         (Some(source), Some(destination)) if source == destination => {
-            return Ok(Err("it moves within one location of the ledger"));
+            return Ok(Err("it moves within one of your locations"));
         }
         (Some(source), Some(destination)) => (MovementKind::Transfer, source, Some(destination)),
         (None, Some(destination)) if settings.customers.contains(&from) || is_put_back(record) => {

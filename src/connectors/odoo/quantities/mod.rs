@@ -33,7 +33,7 @@ const ROWS_MAX: usize = 100;
 const MODEL: &str = "stock.quant";
 /// The reason why a tracked product gets no additional units.
 const WITHOUT_LOT: &str = "Odoo tracks this product by lot or serial number, and a push cannot say which one \
-    new units have: take them off in the ledger, and receive them in Odoo";
+    new units have: take them off in stockraft, and receive them in Odoo";
 /// Database errors that undo the whole call.
 const UNDONE: [&str; 3] = ["SerializationFailure", "LockNotAvailable", "DeadlockDetected"];
 

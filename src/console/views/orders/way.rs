@@ -1,9 +1,9 @@
 //! The timeline of an order as steps in a merchant's words.
 
 use crate::filters::{self, address, counted, grouped, isolated};
+use crate::wording::{labelled, plain};
 use base::clock::parse_rfc3339;
 use model::errors::worded;
-use model::labels::labelled;
 use model::movements::MovementType;
 use model::orders::{OrderEvent, OrderStatus, OrderWay, ToldChannel, UpdateStatus};
 
@@ -84,7 +84,7 @@ fn movement_step(event: &OrderEvent) -> Step {
     let context = person
         .map(|name| format!("by {}", isolated(name)))
         .into_iter()
-        .chain(event.reason.as_deref().map(isolated));
+        .chain(event.reason.as_deref().map(|reason| isolated(&plain(reason))));
     let detail: Vec<String> = std::iter::once(parts.join(", ")).chain(context).collect();
     Step::done(title, &event.time, detail.join(" · "))
 }

@@ -31,7 +31,7 @@ fn change_of(data: &Data, channel: &str, kit: &Kit) -> Option<(String, Result<Pa
         for (part, units) in parts {
             let name = part.sku.as_ref().unwrap_or(&part.listing);
             let part_sku =
-                sku_of(&part).ok_or(format!("its component {name:?} is no SKU of the ledger"))?;
+                sku_of(&part).ok_or(format!("its component {name:?} is not one of your SKUs"))?;
             *sums.entry(part_sku).or_default() +=
                 channels::json::amount(units).unwrap_or(Amount::MAX);
         }

@@ -69,7 +69,7 @@ pub(crate) fn check(
         "the last member was upgraded a moment ago; try again in a few seconds".to_owned()
     } else {
         format!(
-            "not all members know this yet: install the release of this node on {}, then try again",
+            "not all servers support this yet: install the release of this server on {}, then try again",
             older.join(" and ")
         )
     }))

@@ -1,0 +1,55 @@
+//! A merchant's words for refusals and reasons that have no error code.
+//!
+//! The state stores these texts, or programs read them, so they are reworded only when they are shown.
+
+/// Phrases of the API, and their wording. Only whole phrases match, so names stay as they are.
+const PHRASES: &[(&str, &str)] = &[
+    ("not all nodes know ", "not all servers support "),
+    ("not all nodes can close a channel", "not all servers can close a shop"),
+    ("not all nodes can rename", "not all servers can rename"),
+    ("a node holds \"", "a server holds \""),
+    ("until the nodes have returned them", "until the servers have returned them"),
+    ("a cluster has at most", "you can have at most"),
+    (
+        "once the cluster is founded, and all its servers run",
+        "once all servers are set up, and run",
+    ),
+    ("too many channels, policies or", "too many shops, rules or"),
+    ("too many channels", "too many shops"),
+    ("the location of a channel cannot", "the location of a shop cannot"),
+    ("is the channel's own place", "is the shop's own location"),
+    ("when a channel or a feed reports", "when a shop or a feed reports"),
+    ("one value counts for all channels", "one value counts for all shops"),
+    ("the channel is paused", "the shop is paused"),
+    ("the channel reports this quantity", "the shop reports this quantity"),
+    ("found that the channel was right", "found that the shop was right"),
+    ("the channel names another of its places", "the shop names another of its locations"),
+    (
+        "the channel shows them at another of its places",
+        "the shop shows them at another of its locations",
+    ),
+    ("in the node's own network", "in the server's own network"),
+    ("this node is not part of a cluster yet", "this server is not set up yet"),
+    ("this node was removed from the cluster", "this server was removed"),
+    ("this node is too far behind", "this server is too far behind"),
+    ("another node leads now", "another server leads now"),
+];
+
+/// The text with each known phrase reworded, also at the start of a sentence.
+pub(crate) fn plain(text: &str) -> String {
+    PHRASES.iter().fold(text.to_owned(), |text, &(stored, shown)| {
+        text.replace(stored, shown).replace(&capitalised(stored), &capitalised(shown))
+    })
+}
+
+/// Like [`plain`], with labels in place of setting keys.
+pub(crate) fn labelled(text: &str) -> String {
+    model::labels::labelled(&plain(text))
+}
+
+/// The text with a capital first letter.
+pub(crate) fn capitalised(text: &str) -> String {
+    let mut words = text.to_owned();
+    words.get_mut(..1).map(str::make_ascii_uppercase);
+    words
+}
