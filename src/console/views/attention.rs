@@ -225,10 +225,23 @@ pub(super) async fn for_operator(visit: &Visit) -> Result<Vec<AttentionItem>, Re
     Ok(items.chain(list.notes).chain(list.hidden).filter(needs_command).collect())
 }
 
+async fn for_locations(visit: &Visit) -> Result<AttentionList, Rejection> {
+    let query = AttentionQuery { limit: None, recent: true, channel: None };
+    visit.fetch(calls::list_attention().query(&query)).await
+}
+
+/// Like [`shared`], for a page that also calls [`locations`]. A node caches one list, so two limits would evict each other.
+pub(super) async fn shared_with_locations(visit: &Visit) -> Result<AttentionList, Rejection> {
+    let mut list = for_locations(visit).await?;
+    for group in &mut list.groups {
+        group.items.truncate(ITEMS_MAX);
+    }
+    Ok(list)
+}
+
 /// The locations that items name, for other pages.
 pub(super) async fn locations(visit: &Visit) -> Result<Vec<String>, Rejection> {
-    let query = AttentionQuery { limit: None, recent: true, channel: None };
-    let list = visit.fetch(calls::list_attention().query(&query)).await?;
+    let list = for_locations(visit).await?;
     let items = list.groups.into_iter().flat_map(|group| group.items).chain(list.hidden);
     Ok(items.filter_map(|item| item.location).collect())
 }

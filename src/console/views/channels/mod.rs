@@ -173,7 +173,7 @@ struct ShopPage<'a> {
 }
 
 async fn one(visit: &Visit) -> Outcome {
-    let list = attention::shared(visit).await?;
+    let list = attention::shared_with_locations(visit).await?;
     let status = ShopStatus::new(named(visit).await?, &list);
     let shop = &status.shop;
     let failures =
