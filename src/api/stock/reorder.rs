@@ -122,12 +122,14 @@ impl Forecast {
         } else {
             Some(0)
         };
+        // Only a SKU without units is unpacked again.
+        let is_blank = stock.units().all(|level| level.on_hand <= 0) && stock.is_blank();
         let is_listed = (sales > 0 || to_order > 0)
             && !stock.status.is_archived
             && !stock.status.is_discontinued
             && !stock.status.is_stockless
             && data.kits.components(sku).is_none()
-            && !(stock.is_blank() && self.admin.read().state().awaits_count(sku));
+            && !(is_blank && self.admin.read().state().awaits_count(sku));
         is_listed.then_some(Need { sku, stock, incoming, overdue, sales, days_left, to_order })
     }
 

@@ -100,7 +100,7 @@ pub(super) fn valued_levels(
     let mut levels = Vec::new();
     for (sku, stock) in data.stock.iter() {
         let cost = stock.cost_at(end);
-        for (location, level) in stock.levels.iter() {
+        for (location, level) in stock.levels.keys().zip(stock.units()) {
             let key = (sku.clone(), location);
             let units = level.on_hand.saturating_add(undone.remove(&key).unwrap_or(0));
             levels.push(ValuedLevel { sku: key.0, location: key.1, units, cost });
@@ -111,7 +111,9 @@ pub(super) fn valued_levels(
         let cost = data.stock.get(&sku).and_then(|stock| stock.cost_at(end));
         ValuedLevel { sku, location, units, cost }
     }));
-    split_merged(&mut levels, &merged);
+    if !merged.is_empty() {
+        split_merged(&mut levels, &merged);
+    }
     levels.retain(|level| level.units > 0 && data.location_kinds.is_valued(&level.location, end));
     Ok(levels)
 }
