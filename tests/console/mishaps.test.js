@@ -151,7 +151,7 @@ test("a count outlasts a reload, a lost majority and the end of its session", as
   await page.getByLabel("Token").fill(TOKENS.clerk);
   await page.getByRole("button", { name: "Sign in" }).click();
   await page.getByRole("button", { name: "Apply" }).click();
-  await sees(page, /Applied: \d+ units removed from 2 stock levels/);
+  await sees(page, "Applied: 1,015 units removed from 2 stock levels");
   assert.deepEqual([await onHand("CUP"), await onHand("MUG")], [4, 3]);
   await page.goto("count");
   assert.equal(await page.getByLabel("List").inputValue(), "");
