@@ -15,7 +15,7 @@ test("a shop gets the plugin, is paired, and shows as protected", async () => {
     secrets = ["woo-0123456789abcdef"]`);
   const page = await open(node);
   await page.goto("channels/channel?channel=woo");
-  await sees(page, "checkout not protected");
+  await sees(page, "Checkout not protected");
   await page.getByRole("link", { name: "Checkout protection" }).click();
   const [download] = await Promise.all([page.waitForEvent("download"), page.getByRole("link", { name: "Download the plugin" }).click()]);
   assert.ok(readFileSync(await download.path()).includes("stockraft/stockraft.php"));
