@@ -67,6 +67,12 @@
   document.addEventListener("mousedown", (event) => event.target.closest("#picker") && event.preventDefault());
   document.addEventListener("click", ({ target }) => target.closest("#picker > li") && choose(target.closest("li")));
   document.addEventListener("focusout", close);
+  // A turned phone moves the field. A keyboard that opens changes only the height.
+  let width = innerWidth;
+  addEventListener("resize", () => {
+    if (width !== innerWidth) close();
+    width = innerWidth;
+  });
 
   // The stock list
 
