@@ -214,6 +214,10 @@ async fn components(visit: &Visit) -> Result<Vec<Component>, Rejection> {
         } else if !part.trim().is_empty() {
             // The API would create a misspelt SKU, and the bundle would be sold out.
             let sku = current(visit, &part).await?.sku;
+            if each.trim().is_empty() {
+                let reason = format!("Enter how many units of {} the bundle has.", isolated(&sku));
+                return Err(Rejection::new(reason));
+            }
             components.push(Component::new(sku, whole("Units", &each)?));
         }
     }
@@ -310,6 +314,9 @@ pub(super) async fn merge(visit: &Visit) -> Outcome {
     let (own, other) = (current(visit, &sku).await?, current(visit, &into).await?);
     let (name, other_name) = (isolated(&sku), isolated(&other.sku));
     if !sure {
+        if own.sku == other.sku {
+            return Err(Rejection::new("This is the same product. Choose another one."));
+        }
         let title = other.name.map(|title| format!(" ({})", isolated(&title))).unwrap_or_default();
         let sum = grouped(own.total.on_hand + other.total.on_hand);
         let question = format!(
