@@ -177,7 +177,10 @@ pub(crate) fn fact(item: &AttentionItem, _: &dyn Values) -> askama::Result<Safe<
     }
     // The alert links to the tab Locations, which has the name in place of this id.
     shown.parameters.remove("place");
-    with_times(&shown.sentence(|number| grouped(number)))
+    if let Some(server) = shown.parameters.get_mut("server") {
+        *server = server.replace("(node ", "(no. ");
+    }
+    with_times(&crate::wording::plain(&shown.sentence(|number| grouped(number))))
 }
 
 fn with_times(text: &str) -> askama::Result<Safe<String>> {
@@ -243,6 +246,17 @@ mod tests {
         item.parameters.insert("product".into(), "Mug".into());
         let named = Fact { item }.render().unwrap();
         assert_eq!(named, "shop sells Mug in a listing that gets no quantity.");
+    }
+
+    // Only System may speak of nodes and the cluster.
+    #[test]
+    fn a_server_is_not_called_a_node() {
+        let mut item = AttentionItem { code: Code::MemberDown.into(), ..AttentionItem::default() };
+        item.parameters.insert("server".into(), "The server us (node 2)".into());
+        item.parameters.insert("needed".into(), "2".into());
+        let text = Fact { item }.render().unwrap();
+        assert!(text.starts_with("The server us (no. 2) does not respond."), "{text}");
+        assert!(text.ends_with("that needs 2 servers."), "{text}");
     }
 
     // An alert would have its own date format, or rewrite a reference.

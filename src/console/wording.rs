@@ -33,6 +33,24 @@ const PHRASES: &[(&str, &str)] = &[
     ("this node was removed from the cluster", "this server was removed"),
     ("this node is too far behind", "this server is too far behind"),
     ("another node leads now", "another server leads now"),
+    ("nothing can be recorded: the cluster needs", "nothing can be recorded: that needs"),
+    ("again, or remove it from the cluster", "again, or remove it under System"),
+    ("the time until which it is to be closed is over", "“Sell again on” must be a future day"),
+    ("day: today or earlier, such as 2026-12-31", "choose today or an earlier day"),
+    (
+        "a buffer is units (2), a part of the share (\"5%\") or \"auto\"",
+        "safety stock is a number, a part of up to 100%, or “auto”",
+    ),
+    (
+        "levels need the columns sku and on_hand, movements kind, sku and quantity; these are",
+        "the file needs a column of SKUs and a column of quantities. Its columns are",
+    ),
+    (": on_hand: ", ": On hand: "),
+    ("backup.schedule: ", "“Every day at”: "),
+    ("notify.mail.digest: ", "“Low-stock digest at”: "),
+    ("is no schedule like \"0 6", "is neither a time like 18:30 nor a schedule like \"0 6"),
+    ("under Settings, or in the section [notify] of each config file", "under Settings"),
+    ("cursor: send `next` of the page before", "this list has no such page"),
 ];
 
 /// The text with each known phrase reworded, also at the start of a sentence.

@@ -71,10 +71,14 @@ impl Setting {
                 text if label == SAFETY_STOCK && (text == "auto" || text.ends_with('%')) => {
                     all.insert(shop.clone(), Self::Text(text.replace(' ', "").replace(',', ".")))
                 }
-                text => all.insert(
-                    shop.clone(),
-                    Self::Number(whole(&format!("{label} on {shop}"), text)?),
-                ),
+                text => {
+                    let name = format!("{label} on {shop}");
+                    let number = whole(&name, text)?;
+                    if number < 0 {
+                        return Err(Rejection::new(format!("{name} must be 0 or more.")));
+                    }
+                    all.insert(shop.clone(), Self::Number(number))
+                }
             };
         }
         let is_common =

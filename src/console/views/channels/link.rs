@@ -134,6 +134,10 @@ pub(super) async fn link(visit: &Visit) -> Outcome {
                        Give these listings SKUs in the shop, or write one beside each of them here.";
             return Err(Rejection::new(reason));
         }
+        Linking::Suggested if linked.rows == 0 => {
+            let reason = "No listing has a clear suggestion. Choose a product beside each listing.";
+            return Err(Rejection::new(reason));
+        }
         _ => format!("Linked: {}.", counted(linked.rows, "listing")),
     };
     Ok(changes::undoable(Done::new(text), linked.change).into())
