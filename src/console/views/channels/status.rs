@@ -35,7 +35,9 @@ impl ShopStatus {
         items.extend(list.further_items(&shop));
         for item in first_conditions(&items).cloned() {
             let is_repeated = alerts.iter().any(|alert| alert.code == item.code);
-            if is_repeated || item.hidden.is_some() || is_folded(&item, list) {
+            // This note has the ERP's own ids. The tab Locations shows the mapping by name.
+            let has_ids = item.code == Code::ErpLocations;
+            if is_repeated || has_ids || item.hidden.is_some() || is_folded(&item, list) {
                 details.push(item);
             } else if item.severity == Severity::Info {
                 notes.push(item);
