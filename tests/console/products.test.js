@@ -1,7 +1,7 @@
 // Promise: a merchant finds, groups and selects products by their names, also on a phone.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { Node, Shop, TOKENS, eventually, inspect, open, sees, stop } from "./world.js";
+import { Node, Shop, TOKENS, eventually, file, inspect, open, sees, stop } from "./world.js";
 
 const NAMES = ["Apron - Large", "Apron - Small", "Blue mug", "Bowl (Sand)", "Bowl (White)", "Candle - Tall", "Dish", "Egg cup"];
 let node, shop, page;
@@ -65,6 +65,48 @@ test("the picker enters a SKU by the mouse and by the keyboard", async () => {
   await page.getByRole("option", { name: "White" }).waitFor();
   for (const key of ["ArrowDown", "ArrowDown", "Enter"]) await page.keyboard.press(key);
   assert.equal(await page.locator("#list").inputValue(), "SIM-005\n");
+});
+
+test("the picker closes when the phone is turned", async () => {
+  await page.goto("orders");
+  await page.getByRole("searchbox").fill("bowl");
+  await page.locator("#picker").waitFor();
+  await page.setViewportSize({ width: 390, height: 700 });
+  await page.locator("#picker").waitFor({ state: "detached" });
+  await page.setViewportSize({ width: 1440, height: 900 });
+});
+
+test("a product is not merged into itself, and a part needs its units", async () => {
+  await page.goto("stock/sku?sku=SIM-007");
+  await page.getByText("Merge", { exact: true }).click();
+  await page.getByLabel("Merge into the SKU").fill("SIM-007");
+  await button("Merge it").click();
+  await sees(page, "This is the same product");
+  await page.getByText("Make it a bundle").click();
+  await page.getByLabel("SKU of a part").fill("SIM-003");
+  await button("Save the bundle").click();
+  await sees(page, "Enter how many units of SIM-003 the bundle has.");
+});
+
+test("a refusal uses the words of its form", async () => {
+  await page.goto("rules");
+  await page.getByLabel("At most on shopify").fill("-1");
+  await sees(page, "At most on shopify must be 0 or more.");
+  await page.goto("rules");
+  await page.getByLabel("Safety stock on shopify").fill("150%");
+  await sees(page, "Safety stock is a number, a part of up to 100%");
+  await page.goto("channels");
+  await page.getByLabel("Sell again on").fill("2020-01-01");
+  await button("Stop selling in these shops").click();
+  await sees(page, "“Sell again on” must be a future day");
+  await page.goto("changes");
+  await page.getByLabel("Upload a file").setInputFiles(file("letters.csv", "a,b\n1,2\n"));
+  await sees(page, 'The file needs a column of SKUs and a column of quantities. Its columns are "a", "b".');
+  await page.goto("settings");
+  await page.getByLabel("Folder or bucket URL").fill(`${node.config}.backups`);
+  await page.getByLabel("Every day at").fill("3am");
+  await button("Save backups").click();
+  await sees(page, '“Every day at”: "3am" is neither a time like 18:30');
 });
 
 // West of Greenwich, a day that is read as midnight UTC becomes the day before.
@@ -134,4 +176,15 @@ test("an unlinked order line has the name of its listing", async () => {
     await page.goto(`orders/order?channel=woocommerce&order=${order}`);
     assert.match((await texts("#lines tbody th")).join(), /SIM-00\d Not linked to a SKU/);
   });
+});
+
+test("a finding of the audit leads to its listings, whose suggestions are taken once", async () => {
+  await node.api("POST", "/v1/audits");
+  await page.goto("audit");
+  await page.getByRole("link", { name: "Link listings" }).first().click();
+  await page.waitForURL(/channels\/link\?channel=woocommerce/);
+  await button("Take all suggestions").click();
+  await sees(page, /Linked: [1-9]/);
+  await button("Take all suggestions").click();
+  await sees(page, "No listing has a clear suggestion");
 });
