@@ -102,8 +102,9 @@ impl<'a> Drama<'a> {
                 self.next = Step::End;
                 // A visitor who uses the buttons chooses when to kill a region.
                 if !self.has_visitor {
-                    let leader = nodes.leader().await.unwrap_or(0);
-                    self.kill(nodes, leader, BACK_AFTER, story).await;
+                    // The first node serves the printed link, and its restart would end the console's session.
+                    let leader = nodes.leader().await.filter(|leader| *leader != 0);
+                    self.kill(nodes, leader.unwrap_or(nodes.count() - 1), BACK_AFTER, story).await;
                 }
             }
             _ => {}

@@ -41,9 +41,9 @@ const FILES: [(&str, &str); 4] = [
     ("receipt?reference=PO-1042&name=delivery.csv&delivery=1", "sku,arrived\nWOOL-CAP,8\n"),
 ];
 
-/// The name of a T-shirt.
+/// The name of a T-shirt, in a form that the console groups by design.
 pub(super) fn name(n: u64) -> String {
-    let all = DESIGNS.iter().flat_map(|(design, _)| SIZES.map(|size| format!("{design}, {size}")));
+    let all = DESIGNS.iter().flat_map(|(design, _)| SIZES.map(|size| format!("{design} - {size}")));
     let found = (0..).zip(all).find(|(place, _)| *place == n);
     found.map_or_else(|| "Signed first-print tee".into(), |(_, name)| name)
 }
