@@ -180,7 +180,7 @@ pub(crate) fn fact(item: &AttentionItem, _: &dyn Values) -> askama::Result<Safe<
     if let Some(server) = shown.parameters.get_mut("server") {
         *server = server.replace("(node ", "(no. ");
     }
-    with_times(&crate::wording::plain(&shown.sentence(|number| grouped(number))))
+    with_times(&shown.sentence(|number| grouped(number)))
 }
 
 fn with_times(text: &str) -> askama::Result<Safe<String>> {

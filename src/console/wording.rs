@@ -33,8 +33,6 @@ const PHRASES: &[(&str, &str)] = &[
     ("this node was removed from the cluster", "this server was removed"),
     ("this node is too far behind", "this server is too far behind"),
     ("another node leads now", "another server leads now"),
-    ("nothing can be recorded: the cluster needs", "nothing can be recorded: that needs"),
-    ("again, or remove it from the cluster", "again, or remove it under System"),
     ("the time until which it is to be closed is over", "“Sell again on” must be a future day"),
     ("day: today or earlier, such as 2026-12-31", "choose today or an earlier day"),
     (

@@ -70,45 +70,45 @@ fn with_arguments(code: Code, arguments: &[&dyn Display]) -> Condition {
 codes! {
     // The cluster
     NodeRemoved = node_removed(): NoMajority, Critical, OpenSystem,
-        "This server was removed from its cluster. Its numbers may be old, and it can record nothing.",
+        "This server was removed. Its numbers may be old, and it can record nothing.",
         "Use another server. Empty the disk of this one, and let it join as a new server.";
     NoCluster = no_cluster(): NoMajority, Critical, OpenSystem,
-        "This server is in no cluster yet. Its numbers may be old, and it can record nothing.",
-        "Bootstrap a cluster, or add it to one and check that the members reach its peer port.",
-        "To bootstrap one, run `stockraft cluster init`.";
+        "This server is not set up yet. Its numbers may be old, and it can record nothing.",
+        "Set it up as the first server, or add it to the others and check that they reach it.",
+        "For the first server, run `stockraft cluster init`. Otherwise check its peer port.";
     NoMajority = no_majority(reached, voters): NoMajority, Critical, OpenSystem,
         "This server reaches only {reached} of {voters} servers, counting itself. Its numbers may be old, and it can record nothing.",
         "Start the other servers, or fix the network between them.",
         "If their disks are lost, see `stockraft cluster recover --help`.";
     NoLeader = no_leader(): NoMajority, Critical, OpenSystem,
-        "This server does not reach the leader. Its numbers may be old, and it can record nothing.",
+        "This server does not reach the leading server. Its numbers may be old, and it can record nothing.",
         "The servers elect a new one within seconds. If this lasts, check the network between them.";
     MemberDown = member_down(server, needed): Server, Error, OpenSystem,
-        "{server} does not respond.< If one more fails, nothing can be recorded: the cluster needs {needed:server}.>",
-        "Start it again, or remove it from the cluster.",
+        "{server} does not respond.< If one more fails, nothing can be recorded: that needs {needed:server}.>",
+        "Start it again, or remove it if it is lost.",
         "If it has a new address, run `stockraft cluster update`.";
     MemberCertificate = member_certificate(server, needed): Server, Error, OpenSystem,
-        "{server} does not respond.< If one more fails, nothing can be recorded: the cluster needs {needed:server}.>",
+        "{server} does not respond.< If one more fails, nothing can be recorded: that needs {needed:server}.>",
         "Check the certificates of both servers, and replace the invalid one.",
         "Run `stockraft check` on both servers to find it.";
     MemberBehind = member_behind(server): Server, Error, OpenSystem,
         "{server} is far behind the others.",
         "If this lasts, check its disk and its network.";
     TwoVoters = two_voters(): Setup, Warning, OpenSystem,
-        "The cluster has two voting servers. If either fails, stock cannot change.",
+        "There are only two voting servers. If either fails, stock cannot change.",
         "Add a third server.";
     InboxStranded = inbox_stranded(server): Server, Error, OpenSystem,
-        "{server} was removed, and holds webhooks that the cluster has not recorded.",
+        "{server} was removed, and holds webhooks that the other servers have not recorded.",
         "Keep it running until it has handed them in. After a key rotation it cannot: polls find the orders, and shops \
          without polls must send them again.";
     KeysExposed = keys_exposed(nodes): Setup, Warning, RotateKeys,
-        "The cluster's keys and API tokens are still on the disk of a removed server: {nodes}.",
+        "Your keys and API tokens are still on the disk of a removed server: {nodes}.",
         "Replace the API tokens, then rotate the keys. Dismiss this if the disk is erased.";
     RotationUnfinished = rotation_unfinished(): Setup, Warning, ShowRotation,
         "A key rotation has not finished, so the former keys may still work.",
         "It continues by itself. Start or fix the servers that it waits for, or remove them.";
     KeyNotExported = key_not_exported(): Setup, Warning, SaveRecoveryKey,
-        "The cluster key was rotated. The credentials in new backups need the new key.",
+        "The keys were rotated. The credentials in new backups need the new key.",
         "Save the new recovery key, and keep the file apart from the backups.",
         "Run `stockraft cluster export-key FILE`.";
     RecoveryKeyUnsaved = recovery_key_unsaved(): Setup, Warning, SaveRecoveryKey,
@@ -136,7 +136,7 @@ codes! {
         "A connected app ({group}) could not process {messages:message} of {topic}.",
         "Fix the cause, then retry or delete the failed messages.";
     RestoredCopy = restored_copy(): Setup, Warning, ActivateCopy,
-        "This cluster is a restored copy. It updates no shop, reads no queue, sends no message and makes no backup.",
+        "This is a restored copy. It updates no shop, reads no queue, sends no message and makes no backup.",
         "After a drill, delete it. If it replaces the original, stop all servers of the original and activate it.";
     Restored = restored(channels, until, awaited): ShopWarning, Warning, EndRestoreWait,
         "A backup was restored. No quantity is raised until the orders of {channels} are read again.< The wait ends at {until}.>",
@@ -146,7 +146,7 @@ codes! {
     // One node
     InboxRefuses = inbox_refuses(server): Server, Error, OpenSystem,
         "{server} refuses webhooks.",
-        "Make room on its disk, and check that it reaches the leader.";
+        "Make room on its disk, and check that it reaches the other servers.";
     NodeOverloaded = node_overloaded(server): Server, Error, OpenSystem,
         "{server} does not keep up with its work.",
         "Check its disk and its network.";
@@ -167,7 +167,7 @@ codes! {
         "Then follow docs/operate/damage.md.";
     InboxDamaged = inbox_damaged(server): Server, Error, None,
         "{server} has a damaged inbox.",
-        "Check its disk, and restart it while it reaches the leader. It then polls for lost orders.";
+        "Check its disk, and restart it while it reaches the other servers. It then polls for lost orders.";
     WebhooksLost = webhooks_lost(server, from, to, unpolled): Server, Error, None,
         "{server} had a damaged inbox, and may have lost webhooks that it accepted between {from} and {to}.",
         "Check its disk. Polls fetch the orders of that time.< Not polled so far: {unpolled}. Have these send them again.>";

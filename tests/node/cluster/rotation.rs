@@ -131,7 +131,7 @@ async fn a_rotation_revokes_a_node_whose_ca_stays() {
     gone.more.push_str("[log]\nfilter = \"info,stockraft_node::inbox=debug\"\n");
     gone.start().await;
     until_true("it is refused", async || gone.log().contains("node 2 is not a member")).await;
-    says(gone, "doctor", "holds webhooks that the cluster has not recorded").await;
+    says(gone, "doctor", "holds webhooks that the other servers have not recorded").await;
     succeeds(one, "stock receive MUG 1 --id two").await;
     assert_eq!(one.get("/v1/stock/MUG").await["available"], 2);
 }
