@@ -205,20 +205,16 @@ struct Closed {
 /// Counts these by policy and channel.
 fn closed(data: &Data) -> BTreeMap<(usize, &str), Closed> {
     let mut counts: BTreeMap<_, Closed> = BTreeMap::new();
-    let listings =
-        data.stock.iter().flat_map(|(sku, stock)| stock.listings.iter().map(move |one| (sku, one)));
-    for (sku, (key, listing)) in listings.take(SCANNED_MAX) {
-        // Shares are not final during a walk.
-        let is_final =
-            |(_, policy): &(usize, &Policy)| policy.mode != Mode::Split || data.walk.is_none();
+    let skus = data.stock.iter().filter_map(|(sku, stock)| {
+        let (n, policy) = of_sku(data, sku).filter(|(_, policy)| may_close(data, policy))?;
+        Some(stock.listings.iter().map(move |listing| (sku, n, policy, listing)))
+    });
+    for (sku, n, policy, (key, listing)) in skus.flatten().take(SCANNED_MAX) {
         let channel = data
             .channels
             .get_key_value(key.channel())
             .filter(|(_, channel)| !channel.definition.shows_on_hand());
-        let Some(((n, policy), (name, channel))) = of_sku(data, sku).filter(is_final).zip(channel)
-        else {
-            continue;
-        };
+        let Some((name, channel)) = channel else { continue };
         let available = data.available_in(sku, channel.sources_of(&listing));
         let share = if policy.mode == Mode::Split { listing.allocated } else { available };
         if available > 0 {
@@ -229,6 +225,17 @@ fn closed(data: &Data) -> BTreeMap<(usize, &str), Closed> {
         }
     }
     counts
+}
+
+/// Returns true if a policy can show 0 for a SKU with stock. The listings of other policies need no unpacking.
+fn may_close(data: &Data, policy: &Policy) -> bool {
+    if policy.mode == Mode::Split {
+        // Shares are not final during a walk.
+        return data.walk.is_none();
+    }
+    policy.buffers.entries().next().is_some()
+        || policy.end_at.entries().next().is_some()
+        || policy.max.entries().any(|(_, max)| max == 0)
 }
 
 fn never_shown<'a>(data: &'a Data, policy: &Policy) -> Option<&'a str> {

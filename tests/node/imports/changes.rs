@@ -47,6 +47,27 @@ fn assert_says(said: &str, words: &[&str]) {
     assert!(words.iter().all(|words| said.contains(words)), "{words:?}: {said}");
 }
 
+// Only some policies are compared with their listings. Each way to close a shop must be among them.
+#[tokio::test(flavor = "multi_thread")]
+async fn every_policy_that_closes_a_shop_gets_a_warning() {
+    let seller = Seller::open(vec![shop(ShopKind::Shopify, &["MUG", "CUP"])], "").await;
+    let node = seller.node();
+    sent(node, "stock import FILE", "sku,on_hand\nMUG,40\nCUP,25\n");
+    for (setting, closes) in [
+        (json!({ "buffers": { "shopify": "100%" } }), true),
+        (json!({ "end_at": 40 }), true),
+        (json!({ "max": { "shopify": 0 } }), true),
+        (json!({ "max": 1 }), false),
+        (json!({ "buffers": 24 }), false),
+    ] {
+        let mut policy = setting.clone();
+        (policy["sku"], policy["mode"]) = (json!("*"), json!("shared"));
+        node.call("PUT", "/v1/policies", Some(&json!({ "policies": [policy] }))).await.unwrap();
+        let warnings = node.get("/v1/policies").await["warnings"].to_string();
+        assert_eq!(warnings.contains("shows 0 for 2 of 2 listings"), closes, "{setting}");
+    }
+}
+
 // A file of zeros closes a shop within a second. A person must see that before, and get out of it afterwards.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wrong_file_is_previewed_and_undone() {
