@@ -13,6 +13,7 @@ use super::items::{named, product};
 use crate::channels::erp::Warehouses;
 use crate::http::calendar::Calendar;
 use crate::stock::documents::is_overdue;
+use crate::stock::scan::prefetched;
 use crate::wording::counted;
 use crate::{changes, feeds};
 use model::conditions::Condition;
@@ -139,7 +140,7 @@ fn levels(found: &mut Findings, data: &Data, warehouses: &Warehouses) {
     locations.extend(kinds.stated.keys().chain(kinds.mirrors.keys()).map(String::as_str));
     let mut unsold = BTreeMap::<state::Id, AvailableStock<'_>>::new();
     let mut unmapped = BTreeMap::<(&str, state::Id), AvailableStock<'_>>::new();
-    for (sku, stock) in data.stock.iter() {
+    for (sku, stock) in prefetched(data) {
         for (location, level) in stock.levels.iter() {
             if data.needs_count(&level) {
                 let erp = data.master_of(sku, &location).unwrap_or_default();

@@ -15,6 +15,7 @@ pub(crate) mod preorders;
 pub(crate) mod reorder;
 pub(crate) mod reservations;
 pub(crate) mod sales;
+pub(crate) mod scan;
 pub(crate) mod search;
 pub(crate) mod shortfalls;
 pub(crate) mod skus;

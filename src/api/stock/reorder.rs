@@ -6,6 +6,7 @@ use state::stock::Stock;
 use state::{Data, Id};
 
 use super::documents::is_overdue;
+use super::scan::prefetched;
 use crate::http::calendar::{self, Calendar};
 use crate::http::extract::{Json, Query};
 use crate::http::view;
@@ -96,7 +97,7 @@ impl Forecast {
 
     /// All SKUs that run out, in no order.
     pub(crate) fn needs<'a>(&self, data: &'a Data) -> impl Iterator<Item = Need<'a>> {
-        data.stock.iter().filter_map(|(sku, stock)| self.need(data, sku, stock))
+        prefetched(data).filter_map(|(sku, stock)| self.need(data, sku, stock))
     }
 
     fn need<'a>(&self, data: &Data, sku: &'a Id, stock: &'a Stock) -> Option<Need<'a>> {

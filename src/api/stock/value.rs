@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use axum::extract::State;
 use state::Id;
 
+use super::scan::prefetched;
 use crate::http::calendar::Calendar;
 use crate::http::extract::{Json, Query};
 use crate::{AdminApi, Problem};
@@ -98,7 +99,7 @@ pub(super) fn valued_levels(
         }
     }
     let mut levels = Vec::new();
-    for (sku, stock) in data.stock.iter() {
+    for (sku, stock) in prefetched(data) {
         let cost = stock.cost_at(end);
         for (location, level) in stock.levels.keys().zip(stock.units()) {
             let key = (sku.clone(), location);
