@@ -299,13 +299,16 @@ mod tests {
         assert_eq!((parts, shown.status.len()), (vec![99, 100, 3], 1));
     }
 
-    // A shop that confirms other pushes would offer sold units for hours, unreported.
+    // A shop that confirms other pushes would offer sold units for hours, unreported. One lost call needs no person.
     #[test]
-    fn a_sale_that_keeps_waiting_is_an_alert() {
-        for (minutes, expected) in [(1, 0), (10, 1)] {
-            let mut found = findings(&Data::default(), &[]);
-            found.add(Condition::pushes_behind("shop", 1, "MUG").since(NOW - minutes * MINUTE_MS));
-            assert_eq!(alerts(&found.into_list()).len(), expected);
+    fn retried_work_is_an_alert_once_it_lasts() {
+        let all = [Condition::pushes_behind("shop", 1, "MUG"), Condition::kits_unreadable("shop")];
+        for condition in all {
+            for (minutes, expected) in [(1, 0), (10, 1)] {
+                let mut found = findings(&Data::default(), &[]);
+                found.add(condition.clone().since(NOW - minutes * MINUTE_MS));
+                assert_eq!(alerts(&found.into_list()).len(), expected, "{}", condition.code.name());
+            }
         }
     }
 

@@ -116,6 +116,7 @@ impl Code {
                 | Self::CataloguePartial
                 | Self::ProductPollsFailing
                 | Self::ManagedStockFailing
+                | Self::KitsUnreadable
                 | Self::SubscriptionsMissing
                 | Self::AuditLacksOrders
                 | Self::AuditLacksList

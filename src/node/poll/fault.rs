@@ -15,6 +15,8 @@ pub(super) fn note(kind: ChannelKind, error: &ApiError, delays: u32) -> Option<N
         ApiError::Limited { .. } => {
             (delays >= DELAYS_MAX).then(|| NoteKind::PollsLimited.with(error))
         }
+        // One lost call is no outage, and its retry may take a slow shop some seconds.
+        ApiError::Unreachable(_) if delays <= 1 => None,
         _ => Some(NoteKind::PollsFailing(suggested_fix(kind, error)).with(error)),
     }
 }

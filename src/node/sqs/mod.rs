@@ -25,6 +25,9 @@ use queue::{ReceivedMessage, SqsQueue};
 
 /// The pause after a failure.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));
+/// Failed receives in a row, after which a passing fault is noted. They span 4 to 8 seconds. A note ends only with the
+/// next response, which may take all of [`WAIT`].
+const FAILURES_MAX: u32 = 5;
 /// Pause after an empty answer that comes at once, because each receive costs money.
 const IDLE: Duration = Duration::from_secs(1);
 /// How often the deletion of one batch is tried. After that its messages arrive again, and are recognised.
@@ -156,7 +159,7 @@ impl<T: MessageHandler> Consumer<T> {
     }
 
     async fn receive(&self, stop: &CancellationToken) {
-        let mut failures = 0;
+        let (mut failures, mut failed_receives) = (0, 0);
         loop {
             // A received message is hidden from the nodes that could store it.
             while !self.taker.is_ready() && !stop.is_cancelled() {
@@ -168,7 +171,10 @@ impl<T: MessageHandler> Consumer<T> {
                 () = stop.cancelled() => return,
                 received = self.queue.receive() => received,
             };
-            self.record(received.as_ref().err());
+            failed_receives =
+                if received.is_ok() { 0 } else { FAILURES_MAX.min(failed_receives + 1) };
+            let is_lasting = |error: &&ApiError| !error.passes() || failed_receives == FAILURES_MAX;
+            self.record(received.as_ref().err().filter(is_lasting));
             let wait = match received {
                 Ok(messages) if messages.is_empty() => {
                     failures = 0;

@@ -10,6 +10,7 @@ use super::*;
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 
 /// A queue in memory, whose messages are their own receipts, and a list of all events in order.
+#[derive(Default)]
 struct Sqs {
     waiting: Mutex<VecDeque<&'static str>>,
     /// The answers to the next deletes, instead of success.
@@ -285,6 +286,35 @@ async fn the_name_of_an_error_says_what_it_is() {
     let unknown = of(400, "com.amazonaws.sqs#QueueDoesNotExist").await;
     assert_eq!(unknown, ApiError::Refused("QueueDoesNotExist: as it is".into()));
     assert!(matches!(of(500, "InternalError").await, ApiError::Unreachable(_)));
+}
+
+/// The retry is a long poll, so the note of one failure would be an alert until the next order.
+#[tokio::test]
+async fn only_a_lasting_failure_is_noted() {
+    let mut lasting = vec![false; 4];
+    lasting.push(true);
+    for (statuses, expected) in [
+        (vec![500, 200, 500, 200], vec![false; 4]),
+        (vec![500; 5], lasting),
+        (vec![403, 200], vec![true, false]),
+    ] {
+        let statuses = Arc::new(Mutex::new(VecDeque::from(statuses)));
+        let fake = Fake::start(move |_| {
+            let status = statuses.lock().pop_front().unwrap_or(200);
+            std::future::ready(reply_with(status, "{}".to_string()))
+        })
+        .await;
+        let (sender, notes) = futures::channel::mpsc::unbounded();
+        let note = move |reason: Option<String>| sender.unbounded_send(reason.is_some()).unwrap();
+        let counts = ConsumerCounts { note: Some(Arc::new(note)), ..ConsumerCounts::default() };
+        let taker = Taker { sqs: Arc::default(), permits: Arc::new(Semaphore::new(0)) };
+        let consumer = Consumer::new(settings(&fake.url), taker, counts).unwrap();
+        let stop = CancellationToken::new();
+        tokio::select! {
+            () = consumer.run(&stop) => panic!("it has stopped"),
+            seen = notes.take(expected.len()).collect::<Vec<_>>() => assert_eq!(seen, expected),
+        }
+    }
 }
 
 /// A fault that lasts a night must neither fill the disk nor be logged once and forgotten.

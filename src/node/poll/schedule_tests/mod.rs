@@ -222,6 +222,19 @@ async fn quick_polls_give_way_and_return() {
     }
 }
 
+// The retry of one lost call takes a slow shop longer than a failure needs to become an alert.
+#[tokio::test(start_paused = true)]
+async fn a_poll_without_a_response_is_noted_when_its_retry_fails() {
+    let world = World::start("amazon", "", ShopState::default());
+    world.calls_in(SECOND).await;
+    world.shop.lock().poll_error = Some(ApiError::Unreachable("502".into()));
+    for expected in ["", "no response: 502"] {
+        while world.calls_in(SECOND / 10).await == 0 {}
+        world.calls_in(SECOND / 2).await;
+        assert_eq!(world.notes(), expected);
+    }
+}
+
 // Half a minute of maintenance slowed the polls for 19 minutes, and the status blamed the rate.
 #[tokio::test(start_paused = true)]
 async fn polls_are_at_full_speed_a_minute_after_an_outage() {
