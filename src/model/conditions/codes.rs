@@ -187,8 +187,8 @@ codes! {
         "{server} does not follow its clock, which has jumped {difference}. It counts on from its last known time.",
         "If the clock is wrong, correct it. Confirm it only if it is right, as after a long downtime.";
     ClusterTimeAhead = cluster_time_ahead(server, difference): Setup, Error, None,
-        "{server} has a clock that is {difference} behind cluster time.",
-        "If the clock is wrong, correct it. Otherwise cluster time runs at half speed until they agree. If that takes too \
+        "{server} has a clock that is {difference} behind the servers' shared time.",
+        "If the clock is wrong, correct it. Otherwise the shared time runs at half speed until they agree. If that takes too \
          long, restore a backup from before the wrong time.";
     CertificateRefused = certificate_refused(server, advice): Setup, Error, None,
         "{server} has a certificate that is refused.",
@@ -204,7 +204,7 @@ codes! {
         "Change its config file, and have it reload. Dismiss this if the setting is intended.";
     SettingUnusable = setting_unusable(server, setting): Setup, Error, None,
         "{server} cannot use the setting {setting}.",
-        "Enter it again under Settings, or import the cluster key.";
+        "Enter it again under Settings, or import the recovery key.";
     BackupFailed = backup_failed(server): Backup, Error, None,
         "{server} could not make its backup.",
         "Check the room on its disk, and its backup settings. It tries again every 10 minutes.";
@@ -371,7 +371,7 @@ codes! {
         "The setting is `api.version`.";
     CredentialsLocked = credentials_locked(channel, server): ShopWarning, Error, RenewCredentials,
         "{server} lacks the key of the credentials of {channel}. It cannot read or update that shop.",
-        "Enter the credentials again, or import the cluster key.",
+        "Enter the credentials again, or import the recovery key.",
         "To import it, run `stockraft cluster import-key FILE`.";
     ConnectionOverridden = connection_overridden(channel, server): ShopWarning, Warning, None,
         "{server} also has {channel} in its config file, which overrides the connection.",

@@ -163,5 +163,5 @@ async fn cluster_time_that_is_ahead_keeps_running_and_is_named() {
     node.move_clock(0).await;
     reserve(node, 2, 1).await;
     has(node, "reserved", 0).await;
-    run(&mut at(node, "doctor")).ends(1, "24 hours behind cluster time");
+    run(&mut at(node, "doctor")).ends(1, "24 hours behind the servers");
 }
