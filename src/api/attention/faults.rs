@@ -16,6 +16,7 @@ use super::servers::server;
 use super::{cut_off, local, reports};
 use crate::AdminApi;
 use base::clock::now_ms;
+use model::conditions::folds::CALL_FAULTS;
 use model::conditions::{Code, Condition};
 
 /// The time between two looks.
@@ -74,6 +75,13 @@ struct WatchedError {
     is_standing: bool,
 }
 
+impl WatchedError {
+    fn has_lasted(&self) -> bool {
+        // The time of the last sight is `SETTLE_MS` before `until`.
+        self.condition.since <= self.until.checked_sub(2 * SETTLE_MS)
+    }
+}
+
 /// The conditions that this node has seen lately, by code and key.
 #[derive(Default)]
 pub(super) struct OwnErrors(BTreeMap<(Code, String), WatchedError>);
@@ -92,12 +100,17 @@ impl OwnErrors {
         );
     }
 
+    /// Drops those that have ended. Call it after each look. Failed calls with a success between them do not add up.
+    fn drop_ended(&mut self, now: Millis) {
+        self.0.retain(|(code, _), watched| {
+            let must_be_seen = CALL_FAULTS.contains(code) && !watched.has_lasted();
+            watched.until >= now + if must_be_seen { SETTLE_MS } else { 0 }
+        });
+    }
+
     /// Those that have lasted, as many as a node may commit. Listings come last.
     fn lasting(&self) -> Vec<&WatchedError> {
-        // The time of the last sight is `SETTLE_MS` before `until`.
-        let has_lasted =
-            |error: &&WatchedError| error.condition.since <= error.until.checked_sub(2 * SETTLE_MS);
-        let mut lasting: Vec<_> = self.0.values().filter(has_lasted).collect();
+        let mut lasting: Vec<_> = self.0.values().filter(|error| error.has_lasted()).collect();
         lasting.sort_by_key(|watched| watched.condition.rank());
         lasting.truncate(NODE_FAULTS_MAX);
         lasting
@@ -190,7 +203,7 @@ impl ErrorWatch<'_> {
         for condition in intermittent {
             own.see(condition, self.now, false);
         }
-        own.0.retain(|_, watched| self.now <= watched.until);
+        own.drop_ended(self.now);
         own.lasting().into_iter().map(|watched| watched.condition.clone()).collect()
     }
 
@@ -243,6 +256,22 @@ impl ErrorWatch<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    // A busy shop loses two calls within seconds many times a day. An outage with one lucky call is still one outage.
+    #[test]
+    fn failed_calls_last_only_without_a_success() {
+        for (looks, expected) in [("x..x.xxx", "........"), ("xxxx..x....", "...xxxxxxx.")] {
+            let (mut own, mut listed) = (OwnErrors::default(), String::new());
+            for (second, look) in (100..).zip(looks.chars()) {
+                if look == 'x' {
+                    own.see(Condition::pushes_failing("shop", ""), second * 1_000, false);
+                }
+                own.drop_ended(second * 1_000);
+                listed.push(if own.lasting().is_empty() { '.' } else { 'x' });
+            }
+            assert_eq!(listed, expected);
+        }
+    }
 
     // The other nodes, and so mail, know only the faults that fit into a report.
     #[test]

@@ -1,13 +1,18 @@
 //! Messages to operators about a channel whose API fails: the cause, and what to do about it.
 
+use std::time::Duration;
+
 use connectors::ChannelKind;
 use connectors::api::ApiError;
 use hyper::StatusCode;
 
+use super::RETRY_DELAY;
 use crate::metrics::notes::{Note, NoteKind};
 
 /// Refusals in a row because of the rate, after which the limit counts as lasting.
 const DELAYS_MAX: u32 = 5;
+/// Failures in a row that are retried within seconds, after which they count as an outage.
+const FAILURES_MAX: u32 = 3;
 
 /// The note for a failed poll, if a person has to know. `delays` is how often in a row it was put off.
 pub(super) fn note(kind: ChannelKind, error: &ApiError, delays: u32) -> Option<Note> {
@@ -15,10 +20,14 @@ pub(super) fn note(kind: ChannelKind, error: &ApiError, delays: u32) -> Option<N
         ApiError::Limited { .. } => {
             (delays >= DELAYS_MAX).then(|| NoteKind::PollsLimited.with(error))
         }
-        // One lost call is no outage, and its retry may take a slow shop some seconds.
-        ApiError::Unreachable(_) if delays <= 1 => None,
         _ => Some(NoteKind::PollsFailing(suggested_fix(kind, error)).with(error)),
     }
+}
+
+/// Returns true if a retry within seconds may still succeed. A poll has several calls, so a shop that loses few of them
+/// fails a poll and its first retry now and then.
+pub(super) fn may_pass_soon(error: &ApiError, delays: u32) -> bool {
+    delays < FAILURES_MAX && error.passes() && Duration::from_millis(error.wait_ms()) <= RETRY_DELAY
 }
 
 /// What a person can do about a failed call; empty if its error says that.

@@ -345,7 +345,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         if let Some(note) = full.round.as_ref().and_then(|round| round.pages.record()) {
             self.record_pages(Some(&note));
         }
-        self.record_error(&done, full.round.as_ref().map_or(0, |round| round.delays));
+        let delays = full.round.as_ref().map_or(0, |round| round.delays);
+        self.record_error(&done, delays, &quick.streak);
         full.schedule(finished.as_ref());
         finished.is_some()
     }
@@ -756,7 +757,12 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     }
 
     /// Shows operators why nothing comes from the channel, if somebody has to fix that.
-    fn record_error(&self, done: &Result<(), PollPause>, delays: u32) {
+    fn record_error(
+        &self,
+        done: &Result<(), PollPause>,
+        delays: u32,
+        streak: &streak::FailureStreak,
+    ) {
         let reason = match done {
             Ok(()) => {
                 let locations = self.source.locations().map(|text| NoteKind::Locations.with(text));
@@ -766,6 +772,11 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             // The first is a fault of this node, and the second has a condition of its own.
             Err(PollPause::Later(_) | PollPause::Restored) => return,
             Err(PollPause::Endless(reason)) => return self.record_pages(Some(reason)),
+            Err(PollPause::Api(error))
+                if !streak.is_lasting && fault::may_pass_soon(error, delays) =>
+            {
+                return;
+            }
             Err(PollPause::Api(error)) => match fault::note(self.channel.kind, error, delays) {
                 None => return,
                 reason => reason,

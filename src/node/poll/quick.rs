@@ -372,7 +372,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let is_finished = matches!(stored, Ok(true));
         // Raises stop and resume with the streak, so its note cannot wait for the next full poll.
         if polls.streak.is_lasting != was_lasting {
-            self.record_error(&stored.map(|_| ()), 0);
+            self.record_error(&stored.map(|_| ()), 0, &polls.streak);
         }
         is_finished
     }

@@ -224,14 +224,22 @@ async fn quick_polls_give_way_and_return() {
 
 // The retry of one lost call takes a slow shop longer than a failure needs to become an alert.
 #[tokio::test(start_paused = true)]
-async fn a_poll_without_a_response_is_noted_when_its_retry_fails() {
-    let world = World::start("amazon", "", ShopState::default());
-    world.calls_in(SECOND).await;
-    world.shop.lock().poll_error = Some(ApiError::Unreachable("502".into()));
-    for expected in ["", "no response: 502"] {
-        while world.calls_in(SECOND / 10).await == 0 {}
-        world.calls_in(SECOND / 2).await;
-        assert_eq!(world.notes(), expected);
+async fn a_failed_poll_is_noted_when_its_retries_fail_or_are_far_off() {
+    for (error, noted) in [
+        (ApiError::Unreachable("502".into()), [false, false, true]),
+        (ApiError::Unavailable { wait_ms: 1_000 }, [false, false, true]),
+        (ApiError::Unavailable { wait_ms: 30_000 }, [true; 3]),
+        (ApiError::NotFound(None), [true; 3]),
+    ] {
+        let world = World::start("amazon", "", ShopState::default());
+        world.calls_in(SECOND).await;
+        world.shop.lock().poll_error = Some(error.clone());
+        for expected in noted {
+            while world.calls_in(SECOND / 10).await == 0 {}
+            world.calls_in(SECOND / 2).await;
+            let notes = world.cluster.metrics.notes.of("shop");
+            assert_eq!(notes.contains_key(&ChannelWork::Polls), expected, "{error}");
+        }
     }
 }
 
