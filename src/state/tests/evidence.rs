@@ -315,6 +315,32 @@ fn the_restock_of_another_order_frees_no_purchase() {
     assert_eq!((shops.shown(), shops.waiting()), ([19; 2], vec![(1, ReportedSale)]));
 }
 
+// The reading lacks two units, of which only one was sold. The other would wait as an edit for an hour.
+#[test]
+fn a_purchase_beside_a_skipped_restock_is_no_edit() {
+    for edits in [Overwrite, Ask, Accept] {
+        for restocks in [false, true] {
+            let mut shops = Shops::new("ebay", edits, Mode::Shared);
+            shops.sell(1);
+            shops.deliver_orders();
+            shops.pass(1);
+            let cancel = OrderChange::Cancel { restocks };
+            shops.orders.extend(shops.stores[0].change(0, cancel, shops.node.now + 1));
+            shops.deliver_orders();
+            shops.sell(1);
+            shops.pass(1);
+            assert_eq!(shops.waiting(), [(1, ReportedSale)]);
+            shops.deliver_orders();
+            shops.pass(MINUTE_MS);
+            shops.end_poll("a");
+            assert_eq!((shops.shown(), shops.waiting()), ([19; 2], vec![]), "{edits:?} {restocks}");
+            shops.poll_after_a_week();
+            assert_eq!(shops.shown(), [19; 2]);
+            assert!(shops.node.state.data().drifts.by_listing().entries().is_empty());
+        }
+    }
+}
+
 // A flood of drifts would put broken goods back on sale.
 #[test]
 fn no_limit_drops_a_drift_that_withholds_units() {

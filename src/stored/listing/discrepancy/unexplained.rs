@@ -71,12 +71,17 @@ impl Unexplained {
         self.0.iter().filter(|found| found.purchase.is_some()).map(|found| -found.units).sum()
     }
 
-    /// Replaces the newest missing units by a purchase.
+    /// Replaces the newest missing units by a purchase. A restock that the same reading lacks comes
+    /// last, because the channel may have skipped it.
     pub(crate) fn mark_purchase(&mut self, purchase: Difference) {
         let is_reported = purchase.purchase == Some(UnlistedCause::ReportedSale);
-        self.end_wait(Evidence::Superseded, -purchase.units, |found| {
-            found.units < 0 && (is_reported || found.may_be_drift())
+        let is_meant =
+            |found: &Difference| found.units < 0 && (is_reported || found.may_be_drift());
+        let gone = self.end_wait(Evidence::Superseded, -purchase.units, |found| {
+            is_meant(found) && found.since == purchase.since && !found.origin.is_hidden()
         });
+        let rest = gone.iter().map(|part| part.units).sum::<i64>() - purchase.units;
+        self.end_wait(Evidence::Superseded, rest, is_meant);
         self.add(purchase);
     }
 
