@@ -69,6 +69,8 @@ pub(crate) struct ShopState {
     pub(crate) poll_time: Duration,
     /// The response to each poll of orders or products.
     pub(crate) poll_error: Option<ApiError>,
+    /// If set, the shop deletes orders without a webhook, and gives this response to a search for them.
+    pub(crate) unlisted: Option<Result<Vec<String>, ApiError>>,
     /// Names the next page by the number of the call.
     pub(crate) next_page: Option<fn(usize) -> usize>,
     /// Pages of orders that were requested.
@@ -240,6 +242,14 @@ impl OrderSource for FakeShop {
         shop.listed += records.len();
         let next = shop.next_page.map(|next| next(shop.pages).to_string());
         Ok(RecordsPage { records, next, newest_ms })
+    }
+
+    fn deletes(&self) -> bool {
+        self.lock().unlisted.is_some()
+    }
+
+    async fn unlisted(&self, _: &[String]) -> Result<Vec<String>, ApiError> {
+        self.lock().unlisted.clone().unwrap_or(Ok(Vec::new()))
     }
 
     async fn catalogue(&self, _: Option<&str>) -> Result<Option<CataloguePage>, ApiError> {

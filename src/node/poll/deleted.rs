@@ -32,24 +32,33 @@ pub(super) struct DeletedOrdersWalk {
     bucket: usize,
     /// When the walk began, or will begin.
     begins: Instant,
+    /// How often in a row the part at `bucket` has failed.
+    pub(super) failures: u32,
 }
 
 impl DeletedOrdersWalk {
     pub(super) fn new() -> Self {
-        Self { bucket: 0, begins: Instant::now() }
+        Self { bucket: 0, begins: Instant::now(), failures: 0 }
     }
 }
 
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
-    /// Fetches orders that hold units and that the channel no longer lists.
+    /// Fetches orders that hold units and that the channel no longer lists. The next call repeats a part that failed.
     pub(super) async fn find_deleted(&self, walk: &mut DeletedOrdersWalk) -> Result<(), PollPause> {
         if !self.source.deletes() || Instant::now() < walk.begins {
             return Ok(());
         }
-        let open = self.open_orders(&mut walk.bucket);
-        if walk.bucket == 0 {
+        let mut bucket = walk.bucket;
+        let open = self.open_orders(&mut bucket);
+        self.reload_unlisted(&open).await.inspect_err(|_| walk.failures += 1)?;
+        (walk.bucket, walk.failures) = (bucket, 0);
+        if bucket == 0 {
             walk.begins = Instant::now() + EVERY;
         }
+        Ok(())
+    }
+
+    async fn reload_unlisted(&self, open: &[String]) -> Result<(), PollPause> {
         for ids in open.chunks(REQUESTED_MAX) {
             for order in self.source.unlisted(ids).await? {
                 // The time makes a later question about the same order a new delivery.

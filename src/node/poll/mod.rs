@@ -345,7 +345,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         if let Some(note) = full.round.as_ref().and_then(|round| round.pages.record()) {
             self.record_pages(Some(&note));
         }
-        let delays = full.round.as_ref().map_or(0, |round| round.delays);
+        let delays = full.round.as_ref().map_or(walk.failures, |round| round.delays);
         self.record_error(&done, delays, &quick.streak);
         full.schedule(finished.as_ref());
         finished.is_some()

@@ -243,6 +243,20 @@ async fn a_failed_poll_is_noted_when_its_retries_fail_or_are_far_off() {
     }
 }
 
+// The polls themselves succeed, so nothing else tells that deleted orders may hold units.
+#[tokio::test(start_paused = true)]
+async fn a_failed_search_for_deleted_orders_is_repeated_and_noted() {
+    let world = World::start("woocommerce", "", ShopState::default());
+    world.sell();
+    world.calls_in(10 * SECOND).await;
+    world.shop.lock().unlisted = Some(Err(ApiError::Unreachable("502".into())));
+    world.calls_in(20 * MINUTE).await;
+    assert_eq!(world.notes(), "no response: 502");
+    world.shop.lock().unlisted = Some(Ok(Vec::new()));
+    world.calls_in(5 * MINUTE).await;
+    assert_eq!(world.notes(), "");
+}
+
 // Half a minute of maintenance slowed the polls for 19 minutes, and the status blamed the rate.
 #[tokio::test(start_paused = true)]
 async fn polls_are_at_full_speed_a_minute_after_an_outage() {
