@@ -1,6 +1,6 @@
 //! An order of a simulated marketplace as a hub learns of it.
 
-use marketplace::{OriginalOrder, ShopOrder};
+use marketplace::{OriginalOrder, ShopKind, ShopOrder};
 use oracle::JudgedItem;
 use serde_json::{Value, json};
 use state::command::{AssignedUnits, Fact};
@@ -24,6 +24,8 @@ pub(super) struct StorefrontOrder {
     ships_from: Option<&'static str>,
     pub(super) units: i64,
     is_cancelled: bool,
+    /// True if the marketplace says that it has put the units back on sale.
+    is_restocked: bool,
     /// True if the marketplace holds its units until it is paid.
     is_unpaid: bool,
     copy_of: Option<OriginalOrder>,
@@ -42,6 +44,7 @@ impl StorefrontOrder {
             ships_from: place_of(kind, &line.sku),
             units: line.ordered,
             is_cancelled: line.wanted() == 0,
+            is_restocked: line.wanted() == 0 && kind.shop == ShopKind::WooCommerce,
             is_unpaid: order.holds_units(),
             copy_of: order.copy_of.clone(),
             changed: order.modified_ms.cast_unsigned(),
@@ -126,6 +129,7 @@ impl StorefrontOrder {
             traits: OrderTraits {
                 originals: originals.collect(),
                 cancelled,
+                is_restocked: self.is_restocked,
                 ..OrderTraits::default()
             }
             .boxed(),
