@@ -33,6 +33,8 @@ pub(crate) struct TrueStock {
     cancellations: VecDeque<(Millis, Units)>,
     /// Units that recent write-offs and short deliveries took, with their times.
     losses: Vec<(Millis, Units)>,
+    /// Units that recent receipts added, with their times.
+    gains: Vec<(Millis, Units)>,
     pub(crate) untold: UntoldEvents,
     /// The time at which stock was last received, if the hub can have heard of no sale since.
     pub(crate) received: Option<Millis>,
@@ -53,6 +55,8 @@ pub(crate) struct Offer {
     pub(crate) above_since: Option<Millis>,
     /// The cause of that, if it was a push or an edit.
     pub(crate) above_cause: Option<OversellCause>,
+    /// The time at which a push last overwrote a sale.
+    pub(crate) overwritten_at: Option<Millis>,
     /// The times and quantities of recent pushes that got no answer, oldest first.
     unanswered: Vec<(Millis, Units)>,
     /// Set if it has been wrong ever since an audit began.
@@ -179,8 +183,11 @@ impl TrueStock {
         while from < to {
             let untold =
                 self.untold.reaching(from, channel).map(|event| (event.until, event.leeway));
+            let gains =
+                self.gains.iter().map(|(at, units)| (at + SALE_MS, Leeway::of_change(*units)));
             let (mut next, mut leeway) = (to, Leeway::default());
-            for (until, units) in self.due().chain(untold).filter(|(until, _)| from < *until) {
+            let all = self.due().chain(gains).chain(untold);
+            for (until, units) in all.filter(|(until, _)| from < *until) {
                 (next, leeway) = (next.min(until), leeway.plus(units));
             }
             let units = difference.abs() - leeway.excused(difference);
@@ -221,6 +228,12 @@ impl TrueStock {
         self.losses.push((at, units));
     }
 
+    /// Records units that came without a cancellation. Their push takes as long as that of a sale.
+    pub(crate) fn gained(&mut self, at: Millis, units: Units) {
+        self.gains.retain(|(gained, _)| gained + SALE_MS >= at);
+        self.gains.push((at, units));
+    }
+
     fn lost_lately(&self, at: Millis) -> Units {
         self.losses.iter().filter(|(lost, _)| lost + SALE_MS >= at).map(|(_, units)| units).sum()
     }
@@ -251,6 +264,17 @@ impl TrueStock {
             }
             None => self.shown() - self.available.max(0),
         }
+    }
+
+    /// Returns true if a push has probably overwritten a sale of the last seconds. The order of that sale then
+    /// explains the units of another: an earlier one, or one before the next reading.
+    pub(crate) fn has_overwritten_sale(
+        &self,
+        at: Millis,
+        policy: SharingPolicy,
+        channel: &str,
+    ) -> bool {
+        self.sold_lately(at, channel).1 > 0 && self.above(policy, channel) > 0
     }
 
     /// The reason why a push leaves more units on sale than there are; `None` if the hub cannot know of the sales or

@@ -348,6 +348,40 @@ fn an_oversell_that_a_raise_caused_fails_a_run_with_faults() {
     assert!(missed.contains("1 units were oversold: raised above stock"), "{missed}");
 }
 
+// One unit was read as gone, and one order has arrived. No hub can tell that these were two sales.
+#[test]
+fn an_overwritten_sale_hides_an_untold_one() {
+    let is_blamed = |run: &mut Run| {
+        run.is_set(30 * SECOND, "a", 7).is_set(31 * SECOND, "a", 9);
+        run.missed_with_faults(MINUTE).contains("a was raised from 7 to 9")
+    };
+    let earlier = |quantity| {
+        let mut run = Run::shared(10);
+        run.sells_untold(0, "a", 1, Webhook::Lost).sells(10 * SECOND, "a", 1);
+        is_blamed(run.is_set(11 * SECOND, "a", quantity))
+    };
+    assert_eq!([9, 8].map(earlier), [false, true]);
+    let later = |sold_at| {
+        let mut run = Run::shared(10);
+        run.sells(0, "a", 1).is_set(SECOND, "a", 10).is_set(2 * SECOND, "a", 9);
+        is_blamed(run.sells_untold(sold_at, "a", 1, Webhook::Lost))
+    };
+    assert_eq!([3 * SECOND, 10 * SECOND].map(later), [false, true]);
+}
+
+// Few units are on sale before a receipt, so that the seconds of its push would decide the fill.
+#[test]
+fn a_receipt_is_excused_for_as_long_as_a_sale() {
+    let missed = |quantity, set_at| {
+        let mut run = Run::shared(3);
+        run.take(0, &StockEvent::Received { units: 24 }).is_set(0, "a", 27);
+        run.is_set(SECOND, "b", quantity).is_set(set_at, "b", 27);
+        run.missed_with_faults(MINUTE).contains("fill of kind of b")
+    };
+    assert!(!missed(3, 5 * SECOND));
+    assert!(missed(3, 6 * SECOND) && missed(0, 5 * SECOND));
+}
+
 // The holding shop subtracts its held units itself. All others must not sell them.
 #[test]
 fn held_units_are_on_sale_nowhere() {
