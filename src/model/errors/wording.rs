@@ -77,10 +77,10 @@ pub(super) const fn template(code: ErrorCode) -> &'static str {
         ErrorCode::ParentIdInvalid => "“Parent ID” in a listings file must be a number: the parent product's id",
         ErrorCode::CredentialsKeyMissing =>
             "this server lacks the key of its credentials, and no server that responds has it. It cannot read or \
-             update the shop. Enter the credentials again, or import the cluster key",
+             update the shop. Enter the credentials again, or import the recovery key",
         ErrorCode::RestoredCopy =>
-            "this cluster is a restored copy, and changes nothing outside until an operator activates it",
-        ErrorCode::CaExpiring => "Rotate the cluster's keys, or replace the CA as the page on TLS says.",
+            "this is a restored copy, and changes nothing outside until an operator activates it",
+        ErrorCode::CaExpiring => "Rotate the servers' keys, or replace the CA as the page on TLS says.",
         ErrorCode::CaKeyMissing =>
             "it does not issue its own certificate: give it the CA's key in place of a certificate, or keep the CA when you \
              rotate",
