@@ -70,7 +70,7 @@ pub(crate) struct Obstacle {
 /// The part of a node that keeps it from being ready.
 pub(crate) enum ObstacleCause {
     Inbox,
-    /// It is no member, or reaches no majority or no leader.
+    /// It is no member, reaches no majority or no leader, or awaits the commit index of a new leader.
     Cluster,
     Behind,
     Certificate,
@@ -127,7 +127,7 @@ pub(crate) fn obstacles(admin: &AdminApi, needs_leader: bool) -> Vec<Obstacle> {
             }
             Some(leader) if status.leader_committed.is_none() => {
                 add(
-                    ObstacleCause::Behind,
+                    ObstacleCause::Cluster,
                     format!("node {leader} has not said yet how far the log is committed"),
                 );
             }

@@ -289,3 +289,25 @@ async fn a_timeline_keeps_the_time_of_the_first_update() {
     assert_eq!(update(1).await, updates[0]);
     assert_eq!(updates[0]["moved_again"], false);
 }
+
+// The first messages of a new leader lack its commit index. Each upgrade moves the leadership.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_leader_makes_no_follower_look_overloaded() {
+    let cluster = Cluster::start(3, |_| {}).await;
+    let follower = &cluster.nodes[2];
+    let transfer = async {
+        for to in [1, 2].repeat(8) {
+            follower.post("/cluster/transfer-leadership", &json!({ "to": to })).await;
+        }
+    };
+    let watch = async || loop {
+        if let Some(item) = find(follower, "node_overloaded").await {
+            return item;
+        }
+    };
+    tokio::select! {
+        () = transfer => {}
+        item = watch() => panic!("{item}"),
+        item = watch() => panic!("{item}"),
+    }
+}
