@@ -55,8 +55,8 @@ pub(crate) struct Offer {
     pub(crate) above_since: Option<Millis>,
     /// The cause of that, if it was a push or an edit.
     pub(crate) above_cause: Option<OversellCause>,
-    /// The time at which a push last overwrote a sale.
-    pub(crate) overwritten_at: Option<Millis>,
+    /// The times at which pushes overwrote sales, with the units.
+    overwritten: Vec<(Millis, Units)>,
     /// The times and quantities of recent pushes that got no answer, oldest first.
     unanswered: Vec<(Millis, Units)>,
     /// Set if it has been wrong ever since an audit began.
@@ -91,6 +91,13 @@ impl Offer {
         self.unanswered.retain(|(since, _)| at < since + UNANSWERED_MS);
         self.unanswered.push((at, quantity));
         self.changes.iter_mut().for_each(|change| change.is_excused = true);
+    }
+
+    /// How many units of sales since a time no reading can show. The order of an overwritten sale explains the units
+    /// of another: an earlier one, or one before the next reading.
+    fn hidden_since(&self, since: Millis) -> Units {
+        let pushes = self.overwritten.iter().filter(|(at, _)| since <= at + SALE_MS);
+        pushes.map(|(_, units)| units).sum()
     }
 
     /// Returns true if its quantity may be that of a push that got no answer.
@@ -266,15 +273,12 @@ impl TrueStock {
         }
     }
 
-    /// Returns true if a push has probably overwritten a sale of the last seconds. The order of that sale then
-    /// explains the units of another: an earlier one, or one before the next reading.
-    pub(crate) fn has_overwritten_sale(
-        &self,
-        at: Millis,
-        policy: SharingPolicy,
-        channel: &str,
-    ) -> bool {
-        self.sold_lately(at, channel).1 > 0 && self.above(policy, channel) > 0
+    /// Records the units of the last seconds' sales that a push has put on sale again.
+    pub(crate) fn note_overwritten(&mut self, at: Millis, policy: SharingPolicy, channel: &str) {
+        let units = self.sold_lately(at, channel).1.min(self.above(policy, channel));
+        if let Some(offer) = self.offers.get_mut(channel).filter(|_| units > 0) {
+            offer.overwritten.push((at, units));
+        }
     }
 
     /// The reason why a push leaves more units on sale than there are; `None` if the hub cannot know of the sales or
@@ -290,9 +294,11 @@ impl TrueStock {
     ) -> Option<OversellCause> {
         let (elsewhere, here) = self.sold_lately(at, channel);
         let (mut unknown, mut readable, mut hiding) = (elsewhere + self.lost_lately(at), 0, 0);
+        let mut readable_since = at;
         for event in self.untold.reaching(at, (!policy.is_split()).then_some(channel)) {
             if event.channel == channel && event.is_readable {
                 readable += event.leeway.more;
+                readable_since = readable_since.min(event.since);
             } else {
                 unknown += event.leeway.more;
                 // A restock hides nothing once its webhook has come.
@@ -302,6 +308,7 @@ impl TrueStock {
                 }
             }
         }
+        hiding += self.offers.get(channel).map_or(0, |offer| offer.hidden_since(readable_since));
         let above = self.above(policy, channel) - unknown - readable.min(hiding);
         let is_unanswered = |(name, offer): (&String, &Offer)| {
             if name == channel {

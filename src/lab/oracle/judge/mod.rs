@@ -520,12 +520,11 @@ impl Judge {
         offer.changes.retain(|change| !change.is_in(shown, 0));
         offer.changes.iter_mut().for_each(|change| change.excuse_by(shown, 0));
         let cause = stock.cause_of_setting(at, policy, channel);
-        let overwrites = stock.has_overwritten_sale(at, policy, channel);
+        stock.note_overwritten(at, policy, channel);
         if let Some(offer) = stock.offers.get_mut(channel) {
             offer.above_cause = if is_raised { cause } else { cause.and(offer.above_cause) };
-            offer.overwritten_at = overwrites.then_some(at).or(offer.overwritten_at);
         }
-        let is_blind = overwrites || cause == Some(OversellCause::Unanswered);
+        let is_blind = cause == Some(OversellCause::Unanswered);
         for sale in stock.untold.of_channel(at, channel) {
             sale.is_readable &= !is_blind && sale.since + SALE_MS < at;
         }

@@ -369,6 +369,18 @@ fn an_overwritten_sale_hides_an_untold_one() {
     assert_eq!([3 * SECOND, 10 * SECOND].map(later), [false, true]);
 }
 
+#[test]
+fn an_overwritten_sale_hides_only_as_many_units_as_it_has() {
+    let is_blamed = |quantity: Units| {
+        let mut run = Run::shared(10);
+        run.sells_untold(0, "a", 3, Webhook::Lost).sells(10 * SECOND, "a", 1);
+        run.is_set(11 * SECOND, "a", 7);
+        run.is_set(30 * SECOND, "a", 5).is_set(31 * SECOND, "a", quantity);
+        run.missed_with_faults(MINUTE).contains(&format!("a was raised from 5 to {quantity}"))
+    };
+    assert_eq!([7, 8].map(is_blamed), [false, true]);
+}
+
 // Few units are on sale before a receipt, so that the seconds of its push would decide the fill.
 #[test]
 fn a_receipt_is_excused_for_as_long_as_a_sale() {

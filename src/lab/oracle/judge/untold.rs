@@ -40,9 +40,6 @@ impl Judge {
         channel: &str,
         event: &StockEvent,
     ) -> Vec<Untold> {
-        let offer = self.stocks.get(item).and_then(|stock| stock.offers.get(channel));
-        let overwritten_at = offer.and_then(|offer| offer.overwritten_at);
-        let is_hidden = overwritten_at.is_some_and(|overwritten| at <= overwritten + SALE_MS);
         let untold = |excuse, leeway, reach, until| Untold {
             channel: channel.into(),
             excuse,
@@ -50,7 +47,7 @@ impl Judge {
             reach,
             since: at,
             until,
-            is_readable: matches!(event, StockEvent::Sold { .. }) && !is_hidden,
+            is_readable: matches!(event, StockEvent::Sold { .. }),
         };
         let of_order = |webhook: Webhook, leeway: Leeway, window: Millis| {
             let (excuse, until) = match webhook {
@@ -63,8 +60,10 @@ impl Judge {
             };
             untold(excuse, leeway, Reach::All, until)
         };
-        let edited_by =
-            |quantity: Units| offer.map_or(0, |offer| quantity - offer.held - offer.free);
+        let edited_by = |quantity: Units| {
+            let offer = self.stocks.get(item).and_then(|stock| stock.offers.get(channel));
+            offer.map_or(0, |offer| quantity - offer.held - offer.free)
+        };
         match *event {
             // The offers may still hold the units, and the channel may have taken them off too.
             StockEvent::HoldEnded { units, is_paid: true, webhook, .. } => {
