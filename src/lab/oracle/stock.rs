@@ -273,10 +273,16 @@ impl TrueStock {
         }
     }
 
-    /// Records the units of the last seconds' sales that a push has put on sale again.
+    /// Records the units of the last seconds' sales that a push has put on sale again. Each counts once, however many
+    /// pushes follow. Untold ones are left out, because no order of theirs can explain other units.
     pub(crate) fn note_overwritten(&mut self, at: Millis, policy: SharingPolicy, channel: &str) {
-        let units = self.sold_lately(at, channel).1.min(self.above(policy, channel));
-        if let Some(offer) = self.offers.get_mut(channel).filter(|_| units > 0) {
+        let lately = self.untold.at(at).filter(|event| event.since + SALE_MS >= at);
+        let untold: Units =
+            lately.filter(|event| event.channel == channel).map(|event| event.leeway.more).sum();
+        let overwritten = self.sold_lately(at, channel).1.min(self.above(policy, channel));
+        let Some(offer) = self.offers.get_mut(channel) else { return };
+        let units = overwritten - untold - offer.hidden_since(at);
+        if units > 0 {
             offer.overwritten.push((at, units));
         }
     }

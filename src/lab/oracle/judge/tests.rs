@@ -381,6 +381,18 @@ fn an_overwritten_sale_hides_only_as_many_units_as_it_has() {
     assert_eq!([7, 8].map(is_blamed), [false, true]);
 }
 
+// Otherwise a hub that puts sold units back would earn the excuse for its next raise.
+#[test]
+fn an_overwritten_sale_counts_once() {
+    for webhook in [Webhook::Prompt, Webhook::Lost] {
+        let mut run = Run::shared(10);
+        run.sells_untold(0, "a", 3, Webhook::Lost).sells_untold(10 * SECOND, "a", 1, webhook);
+        run.is_set(11 * SECOND, "a", 7).is_set(12 * SECOND, "a", 7);
+        run.is_set(30 * SECOND, "a", 5).is_set(31 * SECOND, "a", 8);
+        assert!(run.missed_with_faults(MINUTE).contains("a was raised from 5 to 8"), "{webhook:?}");
+    }
+}
+
 // Few units are on sale before a receipt, so that the seconds of its push would decide the fill.
 #[test]
 fn a_receipt_is_excused_for_as_long_as_a_sale() {
