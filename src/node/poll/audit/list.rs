@@ -203,11 +203,9 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         };
         let listed = self.call(|| Box::pin(request())).await.unwrap_or_default();
         for (address, shown) in addresses.iter().zip(listed) {
-            if self
-                .target(&address.sku)
-                .zip(shown)
-                .is_some_and(|(target, shown)| target.excess(shown) == 0)
-            {
+            if self.target(&address.sku).zip(shown).is_some_and(|(target, shown)| {
+                target.excess(shown) == 0 && !self.is_inconclusive(&address.sku, shown, target)
+            }) {
                 run.verify(Id::from(&address.sku));
             }
             tokio::task::coop::consume_budget().await;

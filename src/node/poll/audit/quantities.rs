@@ -187,6 +187,19 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         })
     }
 
+    /// Returns true if a reading has the target, but may lag behind a recent push that set another quantity.
+    pub(super) fn is_inconclusive(&self, name: &str, shown: i64, target: TargetRange) -> bool {
+        let Some(delay) = self.poller.channel.delay() else { return false };
+        let listing = self.read_state(|state| state.data().listing(self.name, name));
+        let is_recent = |at| Duration::from_millis(self.now().saturating_sub(at)) < delay.deadline;
+        target.excess(shown) == 0
+            && listing.is_some_and(|listing| {
+                listing.push.in_flight().is_none()
+                    && listing.push.confirmed().is_some_and(|(_, at)| is_recent(at))
+                    && listing.range.shown().is_some_and(|known| target.excess(known) != 0)
+            })
+    }
+
     /// The finding by the last look at a listing; `None` if the listing is gone.
     pub(super) fn finding(&self, name: &str, suspect: &Suspect) -> Option<Finding> {
         let (reading, now) = (suspect.last.as_ref()?, self.now());
@@ -208,7 +221,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         })
     }
 
-    /// Gives each listing another look, and drops those that get none.
+    /// Gives each listing another look, and drops those that get none. An inconclusive look is not recorded.
     pub(super) async fn read(&self, run: &mut AuditRun, suspects: &mut Suspects) {
         let mut unread = std::mem::take(suspects);
         let Some(reader) = self.poller.reader.as_deref() else { return };
@@ -242,7 +255,10 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
                         let target = before.zip(self.target(&address.sku)).map(|(a, b)| a.join(b));
                         let found = unread.remove_entry(address.sku.as_str()).zip(target);
                         let Some(((name, mut suspect), target)) = found else { continue };
-                        suspect.see(AuditReading { shown, is_blocked, target, at: Instant::now() });
+                        if !shown.as_ref().is_ok_and(|n| self.is_inconclusive(&name, *n, target)) {
+                            let at = Instant::now();
+                            suspect.see(AuditReading { shown, is_blocked, target, at });
+                        }
                         suspects.insert(name, suspect);
                     }
                 }

@@ -227,6 +227,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
             }
         }
         self.read(run, &mut suspects).await;
+        suspects.retain(|_, suspect| suspect.last.is_some());
         for (name, suspect) in suspects {
             let newer = self.finding(&name, &suspect);
             let Some(finding) = run.findings.get_mut(&FindingSubject::Quantity(name)) else {
@@ -255,25 +256,74 @@ mod tests {
     use super::*;
     use crate::fakes::{CHANNEL, FakeCluster, FakeShop};
     use crate::poll::audit::budget::CallBudget;
+    use crate::poll::audit::list::ListResult;
 
-    // The audit would blame the shop for a raise that is late, or that one reading lacks.
-    #[tokio::test(start_paused = true)]
-    async fn a_scheduled_audit_awaits_a_late_raise_and_its_reading() {
-        let (node, shop) = (FakeCluster::new(1_900_000_000_000), FakeShop::with(250, 0));
-        let definition = Definition { home: Some(1), ..Definition::new("shopify", "main") };
+    /// A cluster whose channel of this kind lists 4 mugs.
+    fn listing_mugs(kind: &str) -> (FakeCluster, config::ChannelConfig) {
+        let node = FakeCluster::new(1_900_000_000_000);
+        let definition = Definition { home: Some(1), ..Definition::new(kind, "main") };
         node.apply(Command::PutChannel { name: CHANNEL.into(), definition });
         let policy = Policy { sku: "*".into(), ..Policy::default() };
         node.apply(Command::PutPolicies { policies: vec![policy], replaces: None });
         let spec = ListingSpec { id: "MUG".into(), ..ListingSpec::default() };
         node.apply(Command::List(vec![("MUG".into(), CHANNEL.into(), spec)]));
-        let mut counted = node.movement(MovementKind::Adjustment, "MUG", 0);
-        counted.count = Some(StockCount { units: 4, index: u64::MAX });
-        node.record(&[counted]);
-        shop.lock().stock.set("MUG", 3);
+        count_mugs(&node, 4);
         tokio::spawn(node.clone().tick());
+        (node, toml::from_str(&format!("name = \"shop\"\nkind = \"{kind}\"")).unwrap())
+    }
 
-        let channel: config::ChannelConfig =
-            toml::from_str("name = \"shop\"\nkind = \"shopify\"").unwrap();
+    fn count_mugs(node: &FakeCluster, units: i64) {
+        let mut counted = node.movement(MovementKind::Adjustment, "MUG", 0);
+        counted.count = Some(StockCount { units, index: u64::MAX });
+        node.record(&[counted]);
+    }
+
+    // A listing at 0 would count as verified, by a reading from before its push.
+    #[tokio::test(start_paused = true)]
+    async fn a_lagging_reading_does_not_verify_a_raise_that_is_stuck() {
+        let ((node, channel), shop) = (listing_mugs("walmart"), FakeShop::with(250, 0));
+        shop.lock().stock.set("MUG", 4);
+        let pushing = CancellationToken::new();
+        node.start_pusher(channel.clone(), Box::new(shop.clone()), pushing.clone());
+        sleep(Duration::from_secs(10)).await;
+        count_mugs(&node, 0);
+        sleep(Duration::from_secs(10)).await;
+        pushing.cancel();
+        sleep(Duration::from_secs(10)).await;
+        count_mugs(&node, 4);
+
+        let lagging = FakeShop::with(250, 0);
+        lagging.lock().stock.set("MUG", 4);
+        let (mut poller, _inbox) = node.poller(channel, Box::new(shop.clone()));
+        poller.reader = Some(Box::new(lagging.clone()));
+        let (lists, progress) = (Mutex::default(), Mutex::default());
+        let budget = Arc::new(CallBudget::new());
+        let auditor = Auditor { poller: &poller, name: CHANNEL, lists: &lists, budget, progress };
+        let mut run = AuditRun::new(Occasion::Schedule, Findings::new(), node.now());
+        let suspects = auditor.first_reading(&mut run, &mut ListResult::default()).await;
+        assert_eq!(suspects.len(), 1, "it is verified");
+
+        let subject = FindingSubject::Quantity("MUG".into());
+        let unreadable = Finding::new(Defect::Unreadable("500".into()), node.now());
+        let open = Findings::from([(subject.clone(), unreadable)]);
+        let mut follow_up = AuditRun::new(Occasion::Request, open, node.now());
+        auditor.recheck_quantities(&mut follow_up, vec!["MUG".into()]).await;
+        assert!(!follow_up.findings[&subject].is_repaired, "an open finding has ended");
+
+        let catch_up = async {
+            sleep(Duration::from_secs(60)).await;
+            lagging.lock().stock.set("MUG", 0);
+        };
+        tokio::join!(Box::pin(auditor.recheck(&mut run, suspects)), catch_up);
+        let finding = &run.findings[&subject];
+        assert_eq!((finding.found, finding.expected), (0, 4));
+    }
+
+    // The audit would blame the shop for a raise that is late, or that one reading lacks.
+    #[tokio::test(start_paused = true)]
+    async fn a_scheduled_audit_awaits_a_late_raise_and_its_reading() {
+        let ((node, channel), shop) = (listing_mugs("shopify"), FakeShop::with(250, 0));
+        shop.lock().stock.set("MUG", 3);
         let (mut poller, _inbox) = node.poller(channel.clone(), Box::new(shop.clone()));
         poller.reader = Some(Box::new(shop.clone()));
         let (lists, progress) = (Mutex::default(), Mutex::default());
