@@ -62,6 +62,9 @@ impl Storefronts {
         let (at, who) = (now - self.began, channel.as_deref().unwrap_or("the ledger"));
         let names =
             KINDS.iter().find(|kind| kind.name == who).map(judged_channels).unwrap_or_default();
+        if let Some(story) = &mut self.story {
+            story.push((at, format!("audit of {who}: {event:?}")));
+        }
         match event {
             AuditEvent::Progress(progress) if *progress == AuditProgress::default() => {
                 self.judges
