@@ -235,6 +235,15 @@ impl TrueStock {
         self.losses.push((at, units));
     }
 
+    /// Records newly committed units as lost if the channel has not sold them here. They are of a sale without a location.
+    pub(crate) fn committed(&mut self, at: Millis, channel: &str, units: Units) {
+        let seller = self.warehouses.as_ref().and_then(|all| all.sellers.get(channel));
+        let unsold = seller.map_or(0, |of| of.committed.values().sum::<Units>() - of.sold);
+        if units.min(unsold) > 0 {
+            self.lost(at, units.min(unsold));
+        }
+    }
+
     /// Records units that came without a cancellation. Their push takes as long as that of a sale.
     pub(crate) fn gained(&mut self, at: Millis, units: Units) {
         self.gains.retain(|(gained, _)| gained + SALE_MS >= at);

@@ -527,6 +527,24 @@ fn a_loss_excuses_only_its_units_of_a_raise_on_its_way() {
     assert!(is_blamed(SECOND, 6) && is_blamed(6 * SECOND, 5));
 }
 
+// A till's sale is committed at the default warehouse until its location is known. A real sale has its own excuse.
+#[test]
+fn a_provisional_commitment_excuses_only_its_units_of_a_raise_on_its_way() {
+    let is_blamed = |is_sold: bool, after: Millis, quantity: Units| {
+        let mut run = in_warehouses(SharingPolicy::Shared, [9, 0], 0);
+        if is_sold {
+            run.sells(MINUTE, "a", 1);
+        }
+        let (channel, warehouse) = ("a".into(), "main".into());
+        run.take(MINUTE, &StockEvent::Committed { channel, warehouse, units: 1 });
+        let missed = run.is_set(MINUTE + after, "b", quantity).ends(2 * MINUTE).1;
+        missed.contains("raised an offer above the stock")
+    };
+    assert!(!is_blamed(false, SECOND, 2));
+    assert!(is_blamed(false, SECOND, 3) && is_blamed(false, 6 * SECOND, 2));
+    assert!(is_blamed(true, SECOND, 3));
+}
+
 // A hub cannot lower an offer against the channel's will, but it must try at once, and soon again.
 #[test]
 fn a_refused_lowering_excuses_an_oversell_until_its_retry() {

@@ -61,6 +61,9 @@ impl Judge {
                     let Some(seller) = all.sellers.get_mut(channel) else { return };
                     *seller.committed.entry(warehouse.clone()).or_default() += units;
                 });
+                if let Some(stock) = self.stocks.get_mut(item) {
+                    stock.committed(at, channel, *units);
+                }
                 let seller = self
                     .stocks
                     .get(item)
