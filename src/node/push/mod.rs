@@ -80,6 +80,9 @@ pub(crate) use send::NO_LOCATION;
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a node checks for changes that do not wake it, such as a change of the members.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// The age up to which a committed quantity may raise a listing unchecked. With the call itself, this must stay within
+/// the time in which sales at other channels are shown.
+const RAISE_AGE_MAX: Duration = Duration::from_millis(state::limits::WINDOW_SALE_MS * 3 / 5);
 
 /// Pushes to one channel until `stop`.
 pub async fn run(pusher: Pusher<impl ClusterView>, stop: CancellationToken) {
@@ -118,6 +121,22 @@ pub struct Pusher<A> {
     overwritten: Mutex<BTreeSet<String>>,
     /// Rounds for sales since the last round for anything else.
     sales_in_a_row: AtomicUsize,
+}
+
+/// What the calls for the pushes of one intent have in common.
+#[derive(Clone, Copy)]
+struct Round<'a> {
+    own: &'a Arc<ChannelLease>,
+    urgency: Urgency,
+    /// When the intent was proposed. Its quantities are no older.
+    began: Instant,
+}
+
+impl Round<'_> {
+    /// Returns true if a raise of this round may lack sales that the channel should show by now.
+    fn is_old(&self) -> bool {
+        self.began.elapsed() > RAISE_AGE_MAX
+    }
 }
 
 /// This node can no longer rely on its epoch: another node has the channel, or it is unknown whether an intent was
@@ -238,6 +257,7 @@ impl<A: ClusterView> Pusher<A> {
         if skus.is_empty() && to_read.is_empty() {
             return Ok(());
         }
+        let round = Round { own, urgency, began: Instant::now() };
         let Some((intent, intended)) = self.intend(own, Lane::Urgent, skus).await? else {
             self.put_back(to_read);
             return Ok(());
@@ -248,7 +268,7 @@ impl<A: ClusterView> Pusher<A> {
         let pushes = async {
             let mut outcomes = Vec::new();
             for rows in rows.chunks(self.client.calls().rows_max.max(1)) {
-                outcomes.extend(self.push(own, rows.to_vec(), urgency).await?);
+                outcomes.extend(self.push(round, rows.to_vec()).await?);
             }
             Ok(outcomes)
         };

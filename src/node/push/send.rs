@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::lease::ChannelLease;
 use super::permit::{CallPermit, IsNewest};
 use super::rate_limit::Urgency;
-use super::{Lost, Pusher, Rows};
+use super::{Lost, Pusher, Round, Rows};
 use crate::metrics;
 use crate::metrics::notes::{ChannelWork, NoteKind};
 use crate::planted::{self, Bug};
@@ -115,12 +115,7 @@ impl<A: ClusterView> Pusher<A> {
     }
 
     /// Sends the committed quantities, and reads back listings that showed another quantity than expected.
-    pub(super) async fn push(
-        &self,
-        own: &Arc<ChannelLease>,
-        rows: Rows,
-        urgency: Urgency,
-    ) -> Result<Vec<Outcome>, Lost> {
+    pub(super) async fn push(&self, round: Round<'_>, rows: Rows) -> Result<Vec<Outcome>, Lost> {
         let (mut outcomes, mut unread) = (Vec::new(), Vec::new());
         let sent = rows.iter().map(|(row, _)| (row.place.sku.clone(), row.quantity));
         let sent: BTreeMap<String, i64> = sent.collect();
@@ -132,9 +127,9 @@ impl<A: ClusterView> Pusher<A> {
             let (before, mut untouched) = (part.len(), Vec::new());
             // Only the first call is followed up, so that sales of other listings do not wait for many.
             let results = if before == sent.len() {
-                self.set_following(own, &part, urgency).await?
+                self.set_following(round, &part).await?
             } else {
-                self.set(own, &part, urgency).await?
+                self.set(round, &part).await?
             };
             for ((row, revision), result) in part.into_iter().zip(results) {
                 let task = ListingTask::of(&row, revision);
@@ -165,7 +160,7 @@ impl<A: ClusterView> Pusher<A> {
             }
             parts.push(untouched);
         }
-        let read = self.read_all(unread, urgency).await;
+        let read = self.read_all(unread, round.urgency).await;
         // A quantity that is shown was accepted, whatever the channel answered. The next sale of it need not wait.
         let is_taken = |outcome: &&Outcome| {
             sent.get(&outcome.sku).is_some_and(|sent| outcome.result == Settled::Observed(*sent))
@@ -175,14 +170,47 @@ impl<A: ClusterView> Pusher<A> {
         Ok(outcomes)
     }
 
-    /// Sends rows, and returns one outcome for each. If the channel compares quantities, rows without an answer are
-    /// sent again with the same bytes and key. It then repeats its answer, or refuses if it had accepted them. A
-    /// channel that does not compare would set them twice, over sales made in between.
+    /// Waits for a call, sends rows, and returns one outcome for each. The wait may be long, so outdated raises are left
+    /// out. The next intent has their current quantities.
     pub(super) async fn set(
         &self,
-        own: &Arc<ChannelLease>,
+        round: Round<'_>,
         rows: &[(QuantityRow, u64)],
-        urgency: Urgency,
+    ) -> Result<Vec<RowOutcome>, Lost> {
+        self.rate_limiter.take(round.urgency).await;
+        let mut outcomes = vec![RowOutcome::Refused; rows.len()];
+        let (places, current): (Vec<&mut RowOutcome>, Rows) = outcomes
+            .iter_mut()
+            .zip(rows.iter().cloned())
+            .filter(|(_, (row, _))| !round.is_old() || !self.raises_above_target(row))
+            .unzip();
+        if current.is_empty() {
+            // If this was to be the probe, another call must not wait for its answer.
+            self.rate_limiter.lives();
+        } else {
+            for (place, outcome) in places.into_iter().zip(self.send(round, &current).await?) {
+                *place = outcome;
+            }
+        }
+        Ok(outcomes)
+    }
+
+    /// Returns true if a row raises its listing to more than it should show by now.
+    fn raises_above_target(&self, row: &QuantityRow) -> bool {
+        row.quantity > row.from
+            && self.cluster.read_state(|state| {
+                let allocation = state.data().allocation(&self.channel.name, &row.place.sku);
+                allocation.is_some_and(|allocation| row.quantity > allocation.desired)
+            })
+    }
+
+    /// Sends rows in a call that has its token. If the channel compares quantities, rows without an answer are sent
+    /// again with the same bytes and key. It then repeats its answer, or refuses if it had accepted them. A channel that
+    /// does not compare would set them twice, over sales made in between.
+    async fn send(
+        &self,
+        Round { own, urgency, .. }: Round<'_>,
+        rows: &[(QuantityRow, u64)],
     ) -> Result<Vec<RowOutcome>, Lost> {
         let key = idempotency_key(&self.channel.name, rows);
         let mut plain: Vec<QuantityRow> = rows.iter().map(|(row, _)| row.clone()).collect();
@@ -190,8 +218,10 @@ impl<A: ClusterView> Pusher<A> {
         let all = |outcome: RowOutcome| Ok(vec![outcome; rows.len()]);
         let tries = if self.compares() { SEND_TRIES } else { 1 };
         let mut unknown = false;
-        for _ in 0..tries {
-            self.rate_limiter.take(urgency).await;
+        for earlier in 0..tries {
+            if earlier > 0 {
+                self.rate_limiter.take(urgency).await;
+            }
             self.hold(own).await?;
             if self.is_paused() {
                 return all(if unknown { RowOutcome::Unknown } else { RowOutcome::Refused });

@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep};
 use super::sent_at;
 use super::world::{at_rest, definition, sku, start, world};
 use crate::fakes::{CHANNEL, FakeShop};
+use connectors::PushError;
 
 // One listing that makes each of its calls fail would keep all others from being pushed: it waits longest, so it is in
 // the next call again.
@@ -247,4 +248,28 @@ async fn only_a_recent_raise_is_adapted_to_a_sale() {
         assert_eq!(sent_at(&shop, 0, 8).is_some(), is_adapted, "{:?}", shop.sent());
         assert_eq!(shop.shows(0), 4);
     }
+}
+
+// A committed raise may wait long for its call. It would then put units on sale that were sold elsewhere in that time.
+// A raise that is still right, and a lowering, are better sent late than not at all.
+#[tokio::test(start_paused = true)]
+async fn a_raise_that_is_overtaken_while_it_waits_is_not_sent() {
+    let node = world(definition(), 1, 4);
+    let shop = FakeShop::with(1, 0);
+    start(&node, 1, &shop);
+    node.moved(MovementKind::Receipt, 0..4, 9);
+    at_rest(&node).await;
+    sleep(Duration::from_secs(10)).await;
+    shop.fails(PushError::Limited { wait_ms: 20_000 });
+    node.moved(MovementKind::Receipt, 2..4, 20);
+    node.moved(MovementKind::Sale, 0..4, 1);
+    sleep(Duration::from_secs(10)).await;
+    let committed = [1, 2, 3].map(|n| node.listing(n).push.in_flight().map(|push| push.quantity));
+    assert_eq!(committed, [Some(8), Some(28), Some(28)]);
+    node.moved(MovementKind::Sale, 1..3, 5);
+    at_rest(&node).await;
+    assert_eq!([1, 2, 3].map(|n| shop.shows(n)), [8 - 5, 28 - 5, 28]);
+    assert!(sent_at(&shop, 2, 28).is_none(), "sold units were put on sale");
+    assert!(sent_at(&shop, 1, 8).is_some(), "a lowering was held back");
+    assert!(sent_at(&shop, 3, 28) < sent_at(&shop, 2, 23), "a correct raise was held back");
 }
