@@ -27,6 +27,8 @@ pub struct Judge {
     down_in_audit: BTreeSet<String>,
     /// The time until which the hub cannot push to each channel: a call hangs, or the hub waits to try again.
     stalled_until: BTreeMap<String, Millis>,
+    /// The time by which the hub must have caught up with each channel's last outage.
+    recovered_by: BTreeMap<String, Millis>,
     /// The time within which polls find the order of a lost webhook, while its channel is up.
     polled_within: Millis,
     /// The time that each channel may take to list an order.
@@ -58,6 +60,7 @@ impl Judge {
             down: BTreeMap::new(),
             down_in_audit: BTreeSet::new(),
             stalled_until: BTreeMap::new(),
+            recovered_by: BTreeMap::new(),
             polled_within: FOUND_MS,
             listed_within: BTreeMap::new(),
             with_receipts: BTreeSet::new(),
@@ -127,6 +130,7 @@ impl Judge {
         let Some(since) = self.down.remove(channel) else { return };
         let noticed = at + (at - since).min(RETRY_MS_MAX);
         self.stalls(channel, noticed);
+        self.recovered_by.insert(channel.into(), noticed);
         self.poll_from(at, channel, at);
     }
 

@@ -545,6 +545,23 @@ fn a_provisional_commitment_excuses_only_its_units_of_a_raise_on_its_way() {
     assert!(is_blamed(true, SECOND, 3));
 }
 
+// After an outage a hub may still be pausing, or fetching the orders of that time.
+#[test]
+fn a_sale_may_lack_its_location_until_the_hub_has_recovered() {
+    let is_blamed = |raised_at: Millis, quantity: Units| {
+        let mut run = Run::shared(10);
+        run.judge.down(SECOND, "a");
+        run.judge.up(31 * SECOND, "a");
+        let unplaced =
+            StockEvent::Unplaced { channel: "a".into(), units: -2, webhook: Webhook::Prompt };
+        run.sells(40 * SECOND, "a", 2).take(40 * SECOND, &unplaced).is_set(41 * SECOND, "b", 0);
+        let missed = run.is_set(raised_at, "b", quantity).ends(2 * MINUTE).1;
+        missed.contains("raised an offer above the stock")
+    };
+    assert!(!is_blamed(MINUTE, 10));
+    assert!(is_blamed(MINUTE, 11) && is_blamed(MINUTE + 7 * SECOND, 10));
+}
+
 // A hub cannot lower an offer against the channel's will, but it must try at once, and soon again.
 #[test]
 fn a_refused_lowering_excuses_an_oversell_until_its_retry() {

@@ -73,13 +73,14 @@ impl Judge {
             StockEvent::Copied { units, webhook, .. } => {
                 vec![of_order(webhook, Leeway::of_change(units), SALE_MS)]
             }
-            // Like the order of a lost webhook, the place is unknown for as long as the channel is down.
+            // Only a call tells the place, so it is unknown until the hub has recovered from an outage.
             StockEvent::Unplaced { units, webhook, .. } => {
+                let recovered = self.recovered_by.get(channel).copied().unwrap_or(0);
                 let until = match webhook {
                     Webhook::Lost => return Vec::new(),
                     _ if self.down.contains_key(channel) => Millis::MAX,
-                    Webhook::Prompt => at + SALE_MS,
-                    Webhook::Late(after) => at + after + SALE_MS,
+                    Webhook::Prompt => recovered.max(at) + SALE_MS,
+                    Webhook::Late(after) => recovered.max(at + after) + SALE_MS,
                 };
                 vec![untold(Excuse::WebhookLost, Leeway::of_change(units), Reach::All, until)]
             }
