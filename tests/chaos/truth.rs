@@ -76,14 +76,7 @@ fn wrong_offers(world: &World, still_lists: Option<&str>) -> Vec<String> {
     let split = SharingPolicy::Split { low_share_ppm: LOW_SHARE_PPM };
     let mut wrong = wrong_of(&sellers, split, |sku| world.warehouse.units(sku));
     wrong.extend(wrong_of(&erps, SharingPolicy::Shared, |sku| on_hand(world, sku)));
-    let awaited = wrong.extract_if(.., |offer| Some(offer.channel.as_str()) == still_lists);
-    let awaited: Vec<WrongOffer> = awaited.filter(|offer| offer.shown < offer.target).collect();
-    // The units that wait for its orders may be more than its share. Another shop's share then lacks them.
-    wrong.retain(|offer| {
-        let shares = sellers.iter().any(|store| store.name() == offer.channel);
-        let waits = awaited.iter().any(|short| short.item == offer.item);
-        !(shares && waits && offer.shown < offer.target)
-    });
+    wrong.retain(|offer| Some(offer.channel.as_str()) != still_lists);
     wrong.iter().map(ToString::to_string).collect()
 }
 
