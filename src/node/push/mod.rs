@@ -123,7 +123,7 @@ pub struct Pusher<A> {
     sales_in_a_row: AtomicUsize,
 }
 
-/// What the calls for the pushes of one intent have in common.
+/// The lease, urgency and start time of the pushes of one intent.
 #[derive(Clone, Copy)]
 struct Round<'a> {
     own: &'a Arc<ChannelLease>,

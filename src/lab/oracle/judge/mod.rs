@@ -27,7 +27,7 @@ pub struct Judge {
     down_in_audit: BTreeSet<String>,
     /// The time until which the hub cannot push to each channel: a call hangs, or the hub waits to try again.
     stalled_until: BTreeMap<String, Millis>,
-    /// The time by which the hub must have caught up with each channel's last outage.
+    /// The deadline for recovering from the last outage of each channel.
     recovered_by: BTreeMap<String, Millis>,
     /// The time within which polls find the order of a lost webhook, while its channel is up.
     polled_within: Millis,
