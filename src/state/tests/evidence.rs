@@ -92,6 +92,17 @@ impl Shops {
         self.node.deliver("a", std::mem::take(&mut self.orders));
     }
 
+    /// Cancels the first order, which had `units`. Returns it as eBay lists it for the first time.
+    fn cancel_unlisted(&mut self, units: i64, restocks: bool) -> Fact {
+        let cancel = OrderChange::Cancel { restocks };
+        let mut order = self.stores[0].change(0, cancel, self.node.now).unwrap();
+        if let Fact::Image { lines, traits, .. } = &mut order {
+            let cancelled = vec![(lines[0].id.clone(), units)];
+            *traits = OrderTraits { cancelled, ..OrderTraits::default() }.boxed();
+        }
+        order
+    }
+
     fn end_poll(&mut self, name: &str) {
         self.node.deliver(name, vec![Fact::Looked { began: self.node.now }]);
         self.pass(1);
@@ -470,16 +481,41 @@ fn an_order_that_arrives_cancelled_frees_only_its_own_purchase() {
             shops.sell(unpaid);
         }
         shops.poll_after_a_week();
-        let cancel = OrderChange::Cancel { restocks };
-        let mut order = shops.stores[0].change(0, cancel, shops.node.now).unwrap();
-        if let Fact::Image { lines, traits, .. } = &mut order {
-            let cancelled = vec![(lines[0].id.clone(), 2)];
-            *traits = OrderTraits { cancelled, ..OrderTraits::default() }.boxed();
-        }
+        let order = shops.cancel_unlisted(2, restocks);
         shops.node.deliver("a", vec![order]);
         shops.end_poll("a");
         shops.poll_after_a_week();
         assert_eq!(shops.shown(), [STOCK - unpaid; 2]);
+    }
+}
+
+// The units would wait an hour for further orders, although the count of sales rules them out.
+#[test]
+fn a_purchase_whose_order_arrives_cancelled_ends_with_the_next_poll() {
+    // With `Accept`, a person decides whether the units were an edit.
+    for edits in [Overwrite, Ask] {
+        for (restocks, unpaid) in [(true, 0), (false, 0), (false, 1)] {
+            let mut shops = Shops::new("ebay", edits, Mode::Shared);
+            // After a push, a count beyond the readings looks like an overwritten purchase.
+            shops.receive(10);
+            assert!(shops.step(0));
+            shops.sell(3);
+            let order = shops.cancel_unlisted(3, restocks);
+            if unpaid > 0 {
+                shops.sell(unpaid);
+            }
+            shops.pass(1);
+            assert_eq!(shops.waiting(), [(3 + unpaid, ReportedSale)]);
+            shops.node.deliver("a", vec![order]);
+            shops.pass(1);
+            shops.pass(5 * MINUTE_MS);
+            shops.end_poll("a");
+            let left = if unpaid > 0 { 30 - 3 - unpaid } else { 30 };
+            assert_eq!(shops.shown(), [left; 2], "{edits:?} {restocks}");
+            shops.poll_after_a_week();
+            assert_eq!(shops.shown(), [left; 2]);
+            assert!(shops.node.state.data().drifts.by_listing().entries().is_empty());
+        }
     }
 }
 

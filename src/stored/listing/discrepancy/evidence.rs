@@ -119,12 +119,14 @@ impl Listing {
     /// Ends the differences found up to `through`, because the channel has listed all orders up to
     /// that time. Returns the sum of the possible edits, or `None` if no difference ended.
     pub fn end_listed(&mut self, through: Millis) -> Option<Edit> {
-        let evidence =
-            if self.has_cancelled_purchases() { Evidence::Order } else { Evidence::Poll };
+        let is_cancelled = self.has_cancelled_purchases();
+        let evidence = if is_cancelled { Evidence::Order } else { Evidence::Poll };
         // A failed listing may never get its reading.
         let awaits_reading = self.awaits_reading();
         self.discrepancy.unexplained.end(evidence, |found| {
-            found.since <= through && (found.is_overdue() || !awaits_reading)
+            // The count of sales includes a reported purchase, and shows that no further order is coming.
+            let is_counted = is_cancelled && found.purchase == Some(UnlistedCause::ReportedSale);
+            (found.since <= through || is_counted) && (found.is_overdue() || !awaits_reading)
         })
     }
 
