@@ -76,6 +76,7 @@ test("the console opens with real figures, and without an alert", async (context
   assert.doesNotMatch(JSON.stringify(attention), /dead_messages/);
   // A busy machine can make a server slow.
   assert.deepEqual(attention.groups.filter(({ kind }) => kind !== "server"), []);
+  await eventually(async () => assert.equal((await node.api("GET", "/v1/channels/woocommerce/checkout")).plugin_update, null));
 });
 
 test("the shops follow a sale and an adjustment", async () => {

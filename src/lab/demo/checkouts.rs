@@ -15,6 +15,9 @@ use super::shops::DemoShops;
 /// The time between two status requests. A checkout without them stops counting as protected.
 const STATUS_EVERY: Duration = Duration::from_secs(5);
 
+/// The main file of the plugin, whose header has its version.
+const PLUGIN: &str = include_str!("../../../deploy/woocommerce/stockraft/stockraft.php");
+
 /// The two shops of a race, if the demo has both.
 pub(super) fn racers(shops: &DemoShops) -> Option<[&SimulatedShop; 2]> {
     Some([shops.of_kind(ShopKind::WooCommerce)?, shops.of_kind(ShopKind::Generic)?])
@@ -30,12 +33,18 @@ pub(super) struct Checkouts {
 impl Checkouts {
     /// Sends the status of each checkout, if it is due.
     pub(super) async fn keep_alive(&mut self, nodes: &Nodes) {
+        let Some(paired) = &self.paired else { return };
         if self.status_at.is_some_and(|at| at.elapsed() < STATUS_EVERY) {
             return;
         }
         self.status_at = Some(Instant::now());
-        let status = json!({ "type": "status", "at_ms": machine_ms(), "active": true, "events": false, "unchecked": 0 });
-        for checkout in self.paired.iter().flatten() {
+        // Without a version, the console would ask for an update of the plugin. The generic shop has none.
+        let version = PLUGIN.lines().find_map(|line| line.strip_prefix(" * Version:"));
+        for (checkout, version) in paired.iter().zip([version.map(str::trim), None]) {
+            let status = json!({
+                "type": "status", "at_ms": machine_ms(), "active": true, "events": false, "unchecked": 0,
+                "plugin_version": version,
+            });
             // The next status replaces a lost one.
             let _ = checkout.send(nodes.steady(), &status).await;
         }
