@@ -17,6 +17,7 @@ use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use super::replica::{SimEntry, SimFrozen, SimReplica, SimSnapshot};
+use super::watchers::Watchers;
 use crate::actors::workers;
 use crate::check::truth::Truth;
 use crate::faults::FaultKind;
@@ -317,13 +318,12 @@ enum ProposalFate {
 pub(crate) struct SimPeer {
     sim: Sim,
     node: usize,
-    applied: watch::Sender<u64>,
+    applied: Watchers,
 }
 
 impl SimPeer {
-    /// Each waiting task needs a handle of its own. Otherwise it would be random which of them wakes first.
     pub(crate) fn new(sim: &Sim, node: usize) -> Self {
-        let applied = watch::Sender::new(0);
+        let applied = Watchers::default();
         sim.with(|world| world.node(node).watched.push(applied.clone()));
         Self { sim: sim.clone(), node, applied }
     }

@@ -5,6 +5,7 @@ pub(crate) mod consensus;
 pub(crate) mod disk;
 pub(crate) mod follow;
 pub(crate) mod replica;
+mod watchers;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,6 +25,7 @@ use super::world::{NODES, Sim, World};
 use crate::node::consensus::{SNAPSHOT_EVERY, SimPeer};
 use crate::node::disk::{Disk, Platter};
 use crate::node::replica::{SimFrozen, SimReplica, SimSnapshot};
+use crate::node::watchers::Watchers;
 use base::task;
 use config::{Ack, ChannelConfig, IngestConfig};
 use connectors::key;
@@ -72,7 +74,7 @@ pub(super) struct SimNode {
     /// Wakes it when an entry was committed.
     pub(super) agreed: Arc<Notify>,
     /// Wakes tasks when an entry was applied here.
-    pub(super) watched: Vec<watch::Sender<u64>>,
+    pub(super) watched: Vec<Watchers>,
     tasks: Vec<AbortHandle>,
 }
 
@@ -318,7 +320,7 @@ pub(super) fn applied(world: &mut World, n: usize) {
     node.share_version();
     let index = node.replica.index;
     for watched in &node.watched {
-        watched.send_replace(index);
+        watched.send(index);
     }
     let ready = |(_, began): &(SimFrozen, u64)| now >= began + SNAPSHOT_MS;
     if node.freezing.as_ref().is_some_and(ready)
