@@ -233,8 +233,8 @@ pub(crate) static BUGS: &[Bug] = &[
     Bug {
         breaks: "missing units that no order explains are on sale again",
         file: "src/stored/listing/discrepancy/evidence.rs",
-        right: "found.since <= through && (found.is_overdue() || !awaits_reading)",
-        wrong: "found.since > through && (found.is_overdue() || !awaits_reading)",
+        right: "found.since <= through || is_counted",
+        wrong: "found.since > through || is_counted",
         caught_by: state("scripts::readings::an_edit_by_hand"),
     },
     Bug {
