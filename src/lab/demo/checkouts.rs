@@ -38,7 +38,7 @@ impl Checkouts {
             return;
         }
         self.status_at = Some(Instant::now());
-        // Without a version, the console would ask for an update of the plugin. The generic shop has none.
+        // Without a version, the console would ask for a plugin update. The generic shop has no plugin.
         let version = PLUGIN.lines().find_map(|line| line.strip_prefix(" * Version:"));
         for (checkout, version) in paired.iter().zip([version.map(str::trim), None]) {
             let status = json!({

@@ -1,4 +1,4 @@
-//! Wakes the tasks that wait for a node's log in a fixed order.
+//! Wakes tasks in a fixed order when their node applies a log entry.
 //!
 //! The receivers of one `watch` channel wake in a random order, which no seed decides. So each gets its own channel.
 

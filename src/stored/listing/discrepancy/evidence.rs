@@ -124,7 +124,7 @@ impl Listing {
         // A failed listing may never get its reading.
         let awaits_reading = self.awaits_reading();
         self.discrepancy.unexplained.end(evidence, |found| {
-            // The count of sales includes a reported purchase, and shows that no further order is coming.
+            // Listed orders account for all sales that the channel has counted, so a reported purchase awaits no other order.
             let is_counted = is_cancelled && found.purchase == Some(UnlistedCause::ReportedSale);
             (found.since <= through || is_counted) && (found.is_overdue() || !awaits_reading)
         })
