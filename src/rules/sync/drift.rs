@@ -52,12 +52,29 @@ impl Engine {
             movement.quantity = units;
             self.add_unrecorded(work, &movement);
         }
-        if let Some((channel, size)) = movement.channel.zip(size)
-            && let [id] =
-                &self.meant(channel, movement.sku, movement.location, movement.listing)[..]
-        {
+        let Some((channel, size)) = movement.channel.zip(size) else { return };
+        let [id] = &self.meant(channel, movement.sku, movement.location, movement.listing)[..]
+        else {
+            return;
+        };
+        if self.replays_cancelled(channel) {
+            for units in [-size, size] {
+                self.record_own_move(id, units, movement.occurred);
+            }
+        } else {
             self.change_listing(id, |listing| listing.count_listed(size));
         }
+    }
+
+    /// Returns true if an order that arrives cancelled counts as a sale and a restock. Its missing units would
+    /// otherwise wait for minutes. It must not explain an edit that counts, or an unpaid purchase.
+    fn replays_cancelled(&self, channel: &str) -> bool {
+        self.data.channels.get(channel).is_some_and(|Channel { definition, .. }| {
+            let capabilities = definition.capabilities();
+            definition.edit_mode() == EditMode::Overwrite
+                && !capabilities.lists_at_once
+                && !capabilities.lists_when_paid
+        })
     }
 
     /// Adds leeway for a movement that the channel may have made and the ledger never records.

@@ -519,6 +519,52 @@ fn a_purchase_whose_order_arrives_cancelled_ends_with_the_next_poll() {
     }
 }
 
+// The units would wait until the marketplace has surely listed all orders, although their order is known.
+#[test]
+fn a_marketplace_order_that_arrives_cancelled_explains_its_own_units() {
+    for (kind, mode) in
+        [("walmart", Mode::Shared), ("amazon", Mode::Shared), ("walmart", Mode::Split)]
+    {
+        for (is_read_first, restocks, unlisted) in [
+            (true, false, 0),
+            (false, false, 0),
+            (true, true, 0),
+            (true, false, 1),
+            (false, false, 1),
+        ] {
+            let mut shops = Shops::new(kind, Overwrite, mode);
+            let before = shops.shown();
+            shops.sell(3);
+            if unlisted > 0 {
+                shops.sell(unlisted);
+            }
+            if is_read_first {
+                shops.pass(1);
+            }
+            let order = shops.cancel_unlisted(3, restocks);
+            shops.node.deliver("a", vec![order]);
+            shops.pass(1);
+            shops.pass(MINUTE_MS / 2);
+            shops.end_poll("a");
+            let case = format!("{kind} {mode:?} {is_read_first} {restocks} {unlisted}");
+            let other = if mode == Mode::Shared { unlisted } else { 0 };
+            assert_eq!(shops.shown(), [before[0] - unlisted, before[1] - other], "{case}");
+        }
+    }
+}
+
+#[test]
+fn an_order_that_arrives_cancelled_explains_no_older_drift() {
+    let mut shops = Shops::new("walmart", Overwrite, Mode::Shared);
+    shops.stores[0].set(SKU, STOCK - 8);
+    shops.poll_after_a_week();
+    shops.sell(3);
+    let order = shops.cancel_unlisted(3, true);
+    shops.node.deliver("a", vec![order]);
+    let drifts = shops.node.state.data().drifts.by_listing().entries();
+    assert_eq!(drifts.iter().map(|(_, drift)| drift.units).collect::<Vec<_>>(), [-8]);
+}
+
 // The purchase falls between the push's reading and its write, so no reading lacks its unit.
 #[test]
 fn the_count_of_sales_finds_a_purchase_that_a_push_overwrote() {

@@ -218,7 +218,7 @@ fn order(payload: &Value, version: u64) -> Result<ParseResult, String> {
     let (lines, items): (Vec<LineImage>, Vec<&Item>) = read.unzip();
     let order = amazon_order_id.id("an AmazonOrderId")?;
     let mut units = Vec::new();
-    for (line, item) in lines.iter().zip(items) {
+    for (line, item) in lines.iter().zip(&items) {
         let Some(source) = item.supply_source_id.as_deref().filter(|id| !id.is_empty()) else {
             continue;
         };
@@ -233,6 +233,7 @@ fn order(payload: &Value, version: u64) -> Result<ParseResult, String> {
         None | Some("OrderStatusChange") => None,
         Some(_) => history(summary.purchase_date.as_ref(), version, &lines),
     };
+    let traits = with_sizes(traits, &lines, items.iter().map(|item| &item.quantity));
     let reason = cancelled.then(|| Fact::ReasonOmitted { order: order.clone(), version });
     let image = Fact::Image { order, version, whole: false, lines, traits };
     Ok(ParseResult::Facts(
@@ -249,6 +250,20 @@ fn history(placed: Option<&Value>, version: u64, lines: &[LineImage]) -> Option<
     let signs = History { happened, imported: version, is_certain: false };
     let history = (is_shipped && version.saturating_sub(happened) > DAY_MS).then_some(signs);
     OrderTraits { history, ..OrderTraits::default() }.boxed()
+}
+
+/// Adds the units that wholly cancelled lines once had. `ordered` has the ordered quantity of each line.
+fn with_sizes<'a>(
+    mut traits: Option<Box<OrderTraits>>,
+    lines: &[LineImage],
+    ordered: impl Iterator<Item = &'a Scalar>,
+) -> Option<Box<OrderTraits>> {
+    for (line, ordered) in lines.iter().zip(ordered) {
+        if let (0, Ok(units @ 1..)) = (line.quantity, ordered.units()) {
+            traits.get_or_insert_default().cancelled.push((line.id.clone(), units));
+        }
+    }
+    traits
 }
 
 /// The number of units that an item needs from stock, and how many of them were shipped. Shipped units stay gone,

@@ -9,7 +9,7 @@ use serde_json::Value;
 use types::fact::Fact;
 use types::order::LineImage;
 
-use super::{counts, history, is_cancelled};
+use super::{counts, history, is_cancelled, with_sizes};
 
 /// The value of `includedData` in requests. Without `FULFILLMENT`, an answer does not say who ships an order, nor
 /// that the order was cancelled. Without `CANCELLATION`, it does not say that an item was.
@@ -149,9 +149,11 @@ fn interpret(order: &Value) -> Result<ParseResult, String> {
     json::check_lines(order.items.len())?;
     let cancelled = is_cancelled(&fulfillment.fulfillment_status);
     let mut odd = OddLines::default();
-    let line = |item: &Item| odd.take(&item.order_item_id.text(), item.image(cancelled));
-    let lines: Vec<_> = order.items.iter().filter_map(line).collect();
-    let mut traits = history(order.created_time.as_ref(), version, &lines);
+    let mut line = |item: &Item| odd.take(&item.order_item_id.text(), item.image(cancelled));
+    let read = order.items.iter().filter_map(|item| Some((line(item)?, &item.quantity_ordered)));
+    let (lines, ordered): (Vec<LineImage>, Vec<&Scalar>) = read.unzip();
+    let traits = history(order.created_time.as_ref(), version, &lines);
+    let mut traits = with_sizes(traits, &lines, ordered.into_iter());
     let is_open =
         matches!(fulfillment.fulfillment_status.as_str(), "UNSHIPPED" | "PARTIALLY_SHIPPED");
     if is_open && order.items.iter().all(|item| item.unexplained_units() == Some(0)) {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use channels::json::{self, Scalar};
 use channels::{ParseResult, time};
 use types::fact::Fact;
-use types::order::LineImage;
+use types::order::{LineImage, OrderTraits};
 
 /// One line. A webhook gives one status for the line, and the API one for each part of its units.
 pub(super) struct Line {
@@ -60,14 +60,18 @@ pub(super) fn images(order: &str, lines: Vec<Line>) -> Result<ParseResult, Strin
             }
         }
     }
-    let mut versions: BTreeMap<u64, Vec<LineImage>> = BTreeMap::new();
+    let mut versions: BTreeMap<u64, (Vec<LineImage>, OrderTraits)> = BTreeMap::new();
     for line in merged.into_values() {
         json::quantity(line.ordered)?;
-        versions.entry(line.version).or_default().push(line.image());
+        let (lines, traits) = versions.entry(line.version).or_default();
+        if (1..=line.cancelled).contains(&line.ordered) {
+            traits.cancelled.push((line.id.clone(), line.ordered));
+        }
+        lines.push(line.image());
     }
-    let image = |(version, lines)| {
-        let order = order.to_string();
-        Fact::Image { order, version, whole: false, lines, traits: None }
+    let image = |(version, (lines, traits))| {
+        let (order, traits) = (order.to_string(), OrderTraits::boxed(traits));
+        Fact::Image { order, version, whole: false, lines, traits }
     };
     if versions.is_empty() {
         return Ok(ParseResult::Ignored("none of its lines leaves the seller's stock".into()));

@@ -179,6 +179,18 @@ fn every_order_that_is_not_cancelled_holds_its_units() {
     }
 }
 
+// Without its size, an order that arrives cancelled explains no missing unit.
+#[test]
+fn a_wholly_cancelled_line_keeps_its_size() {
+    let items = [("1", 3, 0), ("2", 3, 1), ("3", 0, 0)].map(|(id, ordered, shipped)| {
+        json!({"orderItemId": id, "quantityOrdered": ordered,
+            "fulfillment": {"quantityFulfilled": shipped}})
+    });
+    let facts = facts(by_api(&api_order("CANCELLED", &items)));
+    let Fact::Image { traits: Some(traits), .. } = &facts[0] else { panic!("{facts:?}") };
+    assert_eq!(traits.cancelled, [("1".to_string(), 3)]);
+}
+
 // A buyer's request to cancel is not a cancellation: the merchant may have shipped already.
 #[test]
 fn a_wish_to_cancel_frees_nothing() {

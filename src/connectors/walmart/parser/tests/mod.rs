@@ -271,6 +271,16 @@ fn a_line_is_the_sum_of_its_parts() {
     assert_eq!(lines(&facts(api_facts(&order)))[0].1.quantity, 0);
 }
 
+// Without its size, an order that arrives cancelled explains no missing unit.
+#[test]
+fn a_wholly_cancelled_line_keeps_its_size() {
+    let order =
+        api_order(&[("1", 5, &[("Cancelled", 3)]), ("2", 5, &[("Created", 1), ("Cancelled", 2)])]);
+    let facts = facts(api_facts(&order));
+    let Fact::Image { traits: Some(traits), .. } = &facts[0] else { panic!("{facts:?}") };
+    assert_eq!(traits.cancelled, [("1".to_string(), 3)]);
+}
+
 // Quantities are numbers in strings. An invalid one must not become 0.
 #[test]
 fn a_quantity_is_whole_or_dead() {
