@@ -209,15 +209,20 @@ impl Engine {
         let is_found_again =
             |older: &Difference| edit.units < 0 && older.marks.explained_units == -edit.units;
         let is_own_sale = before.discrepancy.unexplained().edits().any(is_found_again);
-        let has_twin = !is_own_sale && siblings.iter().any(|(_, sibling)| has_like(sibling));
+        let may_be_copy = self.may_be_copy(id, before, edit);
+        let has_twin =
+            may_be_copy && !is_own_sale && siblings.iter().any(|(_, sibling)| has_like(sibling));
         let target = self
             .data
             .allocation(channel, &id.key.name(&id.sku))
             .map(|allocation| allocation.available_to_sell);
-        let is_ahead_of_push =
-            edit.marks.typed == target && before.discrepancy.unexplained().drifting() == 0;
-        let is_echo =
-            is_ahead_of_push || has_like(before) || uncertainty::is_echo(before, edit, now);
+        // The other shops also lack the units of a waiting decrease, so the next copy does too.
+        let waiting = before.discrepancy.unexplained().drifting();
+        let is_ahead_of_push = edit.marks.typed == target.map(|target| target + waiting)
+            && (waiting == 0 || waiting < 0 && self.believes_chance(id));
+        let is_echo = may_be_copy && is_ahead_of_push
+            || has_like(before)
+            || uncertainty::is_echo(before, edit, may_be_copy, now);
         let doubt = self
             .uncertainty_of(id, &listing, edit)
             .or(is_echo.then_some(EditUncertainty::Repeated));

@@ -16,6 +16,9 @@ use crate::stock::booking::NewMovement;
 
 pub use stored::sync::edits::RecentEdits;
 
+/// After this many recent decreases by pushes, no app is assumed to copy sales into a listing first.
+const UNCOPIED_PUSHES_MIN: usize = 3;
+
 /// The reason to think that the channel itself changed a listing by `units`.
 fn channel_cause(channel: &Channel, listing: &Listing, units: i64) -> Option<EditUncertainty> {
     let capabilities = channel.definition.capabilities();
@@ -28,11 +31,16 @@ fn channel_cause(channel: &Channel, listing: &Listing, units: i64) -> Option<Edi
 }
 
 /// Returns true if an edit may be an echo, which another program wrote back: it has the quantity of
-/// a recent push, or raises the listing to the quantity before that push.
-pub(super) fn is_echo(listing: &Listing, edit: Edit, now: Millis) -> bool {
+/// a recent push, or raises the listing to the quantity before that push. The push in flight counts
+/// only if the edit `may_be_copy`, because this listing has not shown its quantity yet.
+pub(super) fn is_echo(listing: &Listing, edit: Edit, may_be_copy: bool, now: Millis) -> bool {
+    let ignored = listing.push.in_flight().filter(|_| !may_be_copy);
+    let ignored = ignored.map(|push| (push.from, push.quantity));
     listing.discrepancy.traces().recent(now).any(|(trace, _)| {
         let Trace::Pushed { from, quantity, .. } = trace else { return false };
-        edit.marks.typed == Some(quantity) || edit.marks.typed == Some(from) && edit.units > 0
+        ignored != Some((from, quantity))
+            && (edit.marks.typed == Some(quantity)
+                || edit.marks.typed == Some(from) && edit.units > 0)
     })
 }
 
@@ -83,6 +91,27 @@ impl Engine {
         } else {
             return channel_cause(channel, listing, units);
         })
+    }
+
+    /// Returns true if a single decrease to another shop's number can count as an edit.
+    pub(super) fn believes_chance(&self, id: &ListingId) -> bool {
+        !self.before_0_5() && self.data.edit_mode(id.channel()) == EditMode::Accept
+    }
+
+    /// Returns true if an edit with another shop's number may come from an app that copies it.
+    ///
+    /// On a busy SKU, a typed decrease often equals a sale elsewhere by chance. It is believed if
+    /// recent sales had to be pushed. An earlier decrease, evaluated or still waiting, suggests an app.
+    pub(super) fn may_be_copy(&self, id: &ListingId, listing: &Listing, edit: Edit) -> bool {
+        let traces = || listing.discrepancy.traces().recent(self.data.now).map(|(trace, _)| trace);
+        let pushed = traces().filter(
+            |trace| matches!(trace, Trace::Pushed { from, quantity, .. } if quantity < from),
+        );
+        !self.believes_chance(id)
+            || edit.units > 0
+            || pushed.count() < UNCOPIED_PUSHES_MIN
+            || traces().any(|trace| matches!(trace, Trace::Typed { is_raise: false, .. }))
+            || listing.discrepancy.unexplained().edits().any(|found| found.units < 0)
     }
 
     /// Returns true if an edit recurs too often for a person who refills a shelf.

@@ -450,6 +450,63 @@ fn an_echo_of_our_numbers_moves_no_stock() {
     }
 }
 
+// The broken unit would be put back on sale, although no app has copied the earlier sales.
+#[test]
+fn a_breakage_that_equals_a_sale_elsewhere_is_believed_once() {
+    for is_sale_read_first in [false, true] {
+        let mut shops = Shops::with(Accept, 1, 500);
+        for (stock, drifts) in [(495, vec![]), (491, vec![(-1, Some(EditUncertainty::Repeated))])] {
+            for _ in 0..3 {
+                shops.sell(1, 1);
+                shops.poll(1);
+                shops.sync();
+            }
+            let typed = shops.shown()[0] - 1;
+            shops.sell(1, 1);
+            if is_sale_read_first {
+                shops.set(1, typed);
+                shops.step(1, &shops.sku.clone());
+            } else {
+                shops.poll(1);
+            }
+            shops.edit(0, typed);
+            shops.assert(stock, &drifts);
+        }
+    }
+}
+
+// Each copy would deduct its sale a second time.
+#[test]
+fn successive_copies_on_a_busy_listing_are_questioned() {
+    let mut shops = Shops::with(Accept, 1, 500);
+    for is_copied in [false, false, false, true, true, true] {
+        shops.sell(1, 1);
+        shops.poll(1);
+        if is_copied {
+            shops.set(0, shops.shown()[1]);
+        }
+        shops.sync();
+    }
+    shops.rest();
+    let asked: Vec<_> = shops.drifts().into_iter().map(|(_, reason)| reason).collect();
+    assert_eq!((shops.available(), asked), (494, vec![Some(EditUncertainty::Repeated)]));
+}
+
+// The app writes back a number from before the delivery, which would lose all its units.
+#[test]
+fn an_old_number_of_a_busy_listing_is_an_echo() {
+    let mut shops = Shops::with(Accept, 1, 500);
+    for _ in 0..4 {
+        shops.sell(1, 1);
+        shops.poll(1);
+        shops.sync();
+    }
+    shops.receive(2);
+    shops.sync();
+    shops.edit(0, 496);
+    shops.assert(498, &[(-2, Some(EditUncertainty::Repeated))]);
+}
+
 #[test]
 fn a_loop_with_another_app_ends() {
     let (mut fixed, mut adding) = (Shops::new(Accept), Shops::new(Accept));
