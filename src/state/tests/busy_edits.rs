@@ -290,14 +290,14 @@ fn sales_alone_change_no_stock_and_ask_nothing() {
 fn edits_among_sales_at_shopify() {
     assert_exact("shopify", SALES_ONLY, &[(Miss::Question, 4)]);
     assert_exact("shopify", BUSY, &[(Miss::ReportedError, 7), (Miss::Question, 17)]);
-    assert_exact("shopify", RUSH, &[(Miss::ReportedError, 53), (Miss::Question, 58)]);
+    assert_exact("shopify", RUSH, &[(Miss::ReportedError, 53), (Miss::Question, 57)]);
 }
 
 #[test]
 fn edits_among_sales_at_woocommerce() {
     assert_exact("woocommerce", SALES_ONLY, &[(Miss::Question, 4)]);
     assert_exact("woocommerce", BUSY, &[(Miss::ReportedError, 7), (Miss::Question, 6)]);
-    assert_exact("woocommerce", RUSH, &[(Miss::ReportedError, 54), (Miss::Question, 46)]);
+    assert_exact("woocommerce", RUSH, &[(Miss::ReportedError, 52), (Miss::Question, 38)]);
 }
 
 #[test]

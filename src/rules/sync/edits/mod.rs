@@ -209,20 +209,22 @@ impl Engine {
         let is_found_again =
             |older: &Difference| edit.units < 0 && older.marks.explained_units == -edit.units;
         let is_own_sale = before.discrepancy.unexplained().edits().any(is_found_again);
-        let may_be_copy = self.may_be_copy(id, before, edit);
-        let has_twin =
-            may_be_copy && !is_own_sale && siblings.iter().any(|(_, sibling)| has_like(sibling));
+        let has_twin = !is_own_sale && siblings.iter().any(|(_, sibling)| has_like(sibling));
         let target = self
             .data
             .allocation(channel, &id.key.name(&id.sku))
             .map(|allocation| allocation.available_to_sell);
-        // The other shops also lack the units of a waiting decrease, so the next copy does too.
+        // The other shops also lack the units of a waiting copy, so the next copy does too.
         let waiting = before.discrepancy.unexplained().drifting();
-        let is_ahead_of_push = edit.marks.typed == target.map(|target| target + waiting)
-            && (waiting == 0 || waiting < 0 && self.believes_chance(id));
-        let is_echo = may_be_copy && is_ahead_of_push
-            || has_like(before)
-            || uncertainty::is_echo(before, edit, may_be_copy, now);
+        let is_ahead_of_push = (waiting == 0 || self.has_waiting_copy(id, before))
+            && edit.marks.typed == target.map(|target| target + waiting);
+        let is_ours = is_ahead_of_push || uncertainty::is_echo(before, edit, None, now);
+        // The listing has never shown the quantity of the push in flight, so that number is no echo.
+        let is_chance = is_ours
+            && self.may_be_chance(id, before, edit)
+            && !uncertainty::is_echo(before, edit, before.push.in_flight(), now);
+        let has_twin = has_twin || is_chance;
+        let is_echo = is_ours && !is_chance || has_like(before);
         let doubt = self
             .uncertainty_of(id, &listing, edit)
             .or(is_echo.then_some(EditUncertainty::Repeated));

@@ -56,7 +56,9 @@ impl Engine {
     ) -> Option<EditUncertainty> {
         let exception = self.uncertainty_of(id, listing, edit);
         // If an order has explained the twin, this number is a copy of that sale.
-        let is_copy = !self.merge_twins(id, edit) && edit.marks.has_twin;
+        let is_copy = !self.merge_twins(id, edit)
+            && edit.marks.has_twin
+            && !self.may_be_chance(id, listing, edit);
         let is_doubled = repeats_sale(listing, edit, self.data.now);
         let is_unlogged = self.logs_writes(id.channel()) && !self.match_with_log(id, edit);
         let is_busy = edit.is_estimated() && self.data.edit_mode(id.channel()) == EditMode::Accept;

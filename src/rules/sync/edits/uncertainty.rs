@@ -9,7 +9,9 @@ use crate::channel::Channel;
 use crate::command::WriteOrigin;
 use crate::ledger::MovementKind;
 use crate::limits::{EQUAL_RAISES_MAX, FALLS_TOGETHER_MIN, MINUTE_MS, UNREPORTED_TOGETHER_MIN};
-use crate::listing::{Edit, EditUncertainty, Listing, ListingId, Trace, UNKNOWN_UNITS_MAX};
+use crate::listing::{
+    Edit, EditUncertainty, InFlight, Listing, ListingId, Trace, UNKNOWN_UNITS_MAX,
+};
 use crate::machine::Engine;
 use crate::machine::data::Data;
 use crate::stock::booking::NewMovement;
@@ -31,14 +33,16 @@ fn channel_cause(channel: &Channel, listing: &Listing, units: i64) -> Option<Edi
 }
 
 /// Returns true if an edit may be an echo, which another program wrote back: it has the quantity of
-/// a recent push, or raises the listing to the quantity before that push. The push in flight counts
-/// only if the edit `may_be_copy`, because this listing has not shown its quantity yet.
-pub(super) fn is_echo(listing: &Listing, edit: Edit, may_be_copy: bool, now: Millis) -> bool {
-    let ignored = listing.push.in_flight().filter(|_| !may_be_copy);
-    let ignored = ignored.map(|push| (push.from, push.quantity));
+/// a recent push, or raises the listing to the quantity before that push. An `ignored` push does not count.
+pub(super) fn is_echo(
+    listing: &Listing,
+    edit: Edit,
+    ignored: Option<InFlight>,
+    now: Millis,
+) -> bool {
     listing.discrepancy.traces().recent(now).any(|(trace, _)| {
         let Trace::Pushed { from, quantity, .. } = trace else { return false };
-        ignored != Some((from, quantity))
+        ignored.is_none_or(|push| (push.from, push.quantity) != (from, quantity))
             && (edit.marks.typed == Some(quantity)
                 || edit.marks.typed == Some(from) && edit.units > 0)
     })
@@ -93,25 +97,30 @@ impl Engine {
         })
     }
 
-    /// Returns true if a single decrease to another shop's number can count as an edit.
-    pub(super) fn believes_chance(&self, id: &ListingId) -> bool {
+    fn allows_chance(&self, id: &ListingId) -> bool {
         !self.before_0_5() && self.data.edit_mode(id.channel()) == EditMode::Accept
     }
 
-    /// Returns true if an edit with another shop's number may come from an app that copies it.
+    /// Returns true if a listing's waiting edits are all decreases to another shop's number.
+    pub(super) fn has_waiting_copy(&self, id: &ListingId, listing: &Listing) -> bool {
+        let mut edits = listing.discrepancy.unexplained().edits().peekable();
+        edits.peek().is_some()
+            && edits.all(|found| found.units < 0 && found.marks.has_twin)
+            && self.allows_chance(id)
+    }
+
+    /// Returns true if a decrease to another shop's number is believed, although an app may have copied it.
     ///
-    /// On a busy SKU, a typed decrease often equals a sale elsewhere by chance. It is believed if
-    /// recent sales had to be pushed. An earlier decrease, evaluated or still waiting, suggests an app.
-    pub(super) fn may_be_copy(&self, id: &ListingId, listing: &Listing, edit: Edit) -> bool {
+    /// On a busy SKU, a typed decrease often equals a sale elsewhere by chance. The evidence is
+    /// that recent sales had to be pushed. A second decrease suggests an app.
+    pub(super) fn may_be_chance(&self, id: &ListingId, listing: &Listing, edit: Edit) -> bool {
         let traces = || listing.discrepancy.traces().recent(self.data.now).map(|(trace, _)| trace);
-        let pushed = traces().filter(
-            |trace| matches!(trace, Trace::Pushed { from, quantity, .. } if quantity < from),
-        );
-        !self.believes_chance(id)
-            || edit.units > 0
-            || pushed.count() < UNCOPIED_PUSHES_MIN
-            || traces().any(|trace| matches!(trace, Trace::Typed { is_raise: false, .. }))
-            || listing.discrepancy.unexplained().edits().any(|found| found.units < 0)
+        let is_lowering = |trace: &Trace| matches!(trace, Trace::Pushed { from, quantity, .. } if quantity < from);
+        edit.units < 0
+            && self.allows_chance(id)
+            && traces().filter(is_lowering).count() >= UNCOPIED_PUSHES_MIN
+            && !traces().any(|trace| matches!(trace, Trace::Typed { is_raise: false, .. }))
+            && !self.has_waiting_copy(id, listing)
     }
 
     /// Returns true if an edit recurs too often for a person who refills a shelf.
