@@ -128,7 +128,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
     }
 
     /// Returns true if a difference is a push within the service's deadline, or a raise in a queue that moves.
-    fn is_on_its_way(&self, name: &str, suspect: &Suspect, finding: &Finding) -> bool {
+    pub(super) fn is_on_its_way(&self, name: &str, suspect: &Suspect, finding: &Finding) -> bool {
         let (now, shown) = (self.now(), finding.found);
         let is_sent = suspect.last.as_ref().is_some_and(|reading| {
             self.poller.metrics.sent.explains(self.name, name, shown, reading.at)
@@ -203,17 +203,24 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
     /// The finding by the last look at a listing; `None` if the listing is gone.
     pub(super) fn finding(&self, name: &str, suspect: &Suspect) -> Option<Finding> {
         let (reading, now) = (suspect.last.as_ref()?, self.now());
+        let calls_fail = self.poller.metrics.notes.of_calls(self.name, name).is_some();
         self.read_state(|state| {
             let data = state.data();
+            let listing = data.listing(self.name, name)?;
+            // While calls fail, a push in flight may not have reached the channel.
+            let is_undelivered = calls_fail && listing.push.in_flight().is_some();
             let defect = match &reading.shown {
                 Ok(_) if reading.is_blocked => Defect::Blocked,
                 Ok(_) if suspect.read_by == ReadBy::List => Defect::Quantity(Obstacle::ListDiffers),
-                Ok(shown) => Defect::Quantity(data.obstacle(self.name, name, *shown)?),
+                Ok(shown) => Defect::Quantity(match data.obstacle(self.name, name, *shown)? {
+                    Obstacle::NotApplied if is_undelivered => Obstacle::Queued,
+                    obstacle => obstacle,
+                }),
                 Err(reason) => Defect::Unreadable(self.reason(reason)),
             };
             Some(Finding {
                 sku: Some(sku_of(name).into()),
-                label: data.listing(self.name, name)?.spec.id.into(),
+                label: listing.spec.id.into(),
                 found: reading.shown.as_ref().map_or(0, |shown| *shown),
                 expected: reading.target.max,
                 ..Finding::new(defect, now)

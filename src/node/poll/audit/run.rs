@@ -205,6 +205,12 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
                 || self.poller.metrics.sent.explains(self.name, name, finding.found, read_at))
     }
 
+    /// Returns true if a listing has shown this quantity beyond the deadline of a push. A repetition gets no new deadline.
+    fn is_ignored(&self, name: &str, shown: i64) -> bool {
+        let deadline = self.poller.channel.delay().map_or(LAG, |delay| delay.deadline);
+        self.poller.metrics.notes.not_shown_for(self.name, name, shown) >= deadline
+    }
+
     /// Reads listings with an open finding once, and brings each finding up to date. No call is spent on a listing whose
     /// update still waits to be sent.
     pub(super) async fn recheck_quantities(&self, run: &mut AuditRun, names: Vec<Id>) {
@@ -230,12 +236,20 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         suspects.retain(|_, suspect| suspect.last.is_some());
         for (name, suspect) in suspects {
             let newer = self.finding(&name, &suspect);
+            let is_on_its_way = newer.as_ref().is_some_and(|newer| {
+                self.is_on_its_way(&name, &suspect, newer) && !self.is_ignored(&name, newer.found)
+            });
             let Some(finding) = run.findings.get_mut(&FindingSubject::Quantity(name)) else {
                 continue;
             };
-            match newer {
-                Some(newer) if !suspect.is_right() => *finding = newer,
-                _ => finding.is_repaired = true,
+            let was_queued = finding.defect == Defect::Quantity(Obstacle::Queued);
+            match newer.filter(|_| !suspect.is_right()) {
+                // The update has left the queue, and the service has its whole deadline to show it.
+                Some(newer) if was_queued && is_on_its_way => {
+                    (finding.found, finding.expected) = (newer.found, newer.expected);
+                }
+                Some(newer) => *finding = newer,
+                None => finding.is_repaired = true,
             }
         }
     }
@@ -245,6 +259,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
 mod tests {
     use std::sync::Arc;
 
+    use connectors::PushError;
     use parking_lot::Mutex;
     use state::Command;
     use state::allocation::Policy;
@@ -317,6 +332,56 @@ mod tests {
         tokio::join!(Box::pin(auditor.recheck(&mut run, suspects)), catch_up);
         let finding = &run.findings[&subject];
         assert_eq!((finding.found, finding.expected), (0, 4));
+    }
+
+    // The end of an outage would raise a second alert, about a push that the shop got a moment ago or not at all.
+    #[tokio::test(start_paused = true)]
+    async fn a_push_after_an_outage_gets_the_whole_deadline() {
+        for is_in_flight in [false, true] {
+            Box::pin(audit_after_an_outage(is_in_flight)).await;
+        }
+    }
+
+    async fn audit_after_an_outage(is_in_flight: bool) {
+        let ((node, channel), shop) = (listing_mugs("amazon"), FakeShop::with(250, 0));
+        let deadline = channel.delay().unwrap().deadline;
+        shop.lock().stock.set("MUG", 4);
+        node.start_pusher(channel.clone(), Box::new(shop.clone()), CancellationToken::new());
+        sleep(Duration::from_secs(10)).await;
+        shop.lock().faults = vec![PushError::Refused("503".into()); 1_000];
+        count_mugs(&node, 2);
+        sleep(2 * deadline).await;
+        if is_in_flight {
+            // The next push gets no response, and the pusher cannot read its result.
+            shop.lock().stalls = true;
+            shop.lock().unreadable.insert("MUG".into());
+            sleep(Duration::from_secs(35)).await;
+        }
+
+        let reader = FakeShop::with(250, 0);
+        reader.lock().stock.set("MUG", 4);
+        let (mut poller, _inbox) = node.poller(channel, Box::new(shop.clone()));
+        poller.reader = Some(Box::new(reader));
+        let (lists, progress) = (Mutex::default(), Mutex::default());
+        let budget = Arc::new(CallBudget::new());
+        let auditor = Auditor { poller: &poller, name: CHANNEL, lists: &lists, budget, progress };
+        let mut run = AuditRun::new(Occasion::Request, Findings::new(), node.now());
+        let suspects = auditor.first_reading(&mut run, &mut ListResult::default()).await;
+        Box::pin(auditor.recheck(&mut run, suspects)).await;
+        let subject = FindingSubject::Quantity("MUG".into());
+        assert_eq!(run.findings[&subject].defect, Defect::Quantity(Obstacle::Queued));
+
+        // The shop accepts pushes again, and never shows them.
+        shop.lock().faults.clear();
+        shop.lock().unreadable.clear();
+        shop.lock().forgets = true;
+        for (pause, obstacle) in
+            [(deadline / 2, Obstacle::Queued), (deadline, Obstacle::NotApplied)]
+        {
+            sleep(pause).await;
+            auditor.recheck_quantities(&mut run, vec!["MUG".into()]).await;
+            assert_eq!(run.findings[&subject].defect, Defect::Quantity(obstacle));
+        }
     }
 
     // The audit would blame the shop for a raise that is late, or that one reading lacks.
