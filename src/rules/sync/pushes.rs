@@ -233,7 +233,7 @@ impl Engine {
                     listing.record_read(certain, terms, stamp.now);
                 }
                 let absorbed = absorbed.unwrap_or(0);
-                unseen.set(Some(listing.mark_edits(&before, read, absorbed, stamp.now)));
+                unseen.set(Some(listing.mark_edits(&before, (read, absorbed), terms, stamp.now)));
             }
             if finds_purchases {
                 listing.record_purchases(&before, sold, terms, stamp.now);

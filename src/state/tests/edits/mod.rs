@@ -1017,6 +1017,28 @@ fn a_hidden_sale_may_explain_a_later_reading() {
     }
 }
 
+// The sale and the restock cancel out in the next reading. Taking that sale for a part of the edit would create its units.
+#[test]
+fn a_sale_that_a_restock_hides_is_no_part_of_an_edit() {
+    for units in [1, 2] {
+        let mut shops = Shops::with(Accept, 1, 500);
+        shops.sell(0, units);
+        shops.rest();
+        shops.set(0, 530);
+        shops.sync();
+        shops.node.now += 3 * SECOND_MS;
+        shops.sell(0, units);
+        let cancel = OrderChange::Cancel { restocks: true };
+        let cancelled = shops.stores[0].change(0, cancel, shops.node.now).unwrap();
+        shops.deliver(0, vec![cancelled]);
+        shops.sync();
+        shops.poll(0);
+        shops.rest_and_confirm();
+        shops.assert(530, &[]);
+        assert!(!shops.needs_count());
+    }
+}
+
 // The second sale leaves the number that was about to be pushed. That looked like an echo, and the doubt passed to the edit.
 #[test]
 fn equal_sales_in_both_shops_are_no_echo() {

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Millis;
 use crate::limits::{LEVEL_MAX, LISTED_AT_ONCE_MS, SETTING_KEEP_MS};
-use crate::listing::{Difference, Listing, Trace};
+use crate::listing::{Difference, Listing, ReadingTerms, Trace};
 
 /// The reason why an edit waits for a person, although its channel accepts edits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,14 +60,15 @@ pub struct EditMarks {
     /// The duration of the push that made the reading; 0 for a reading without a push. The shop was
     /// read at some time during that push.
     pub(crate) push_ms: Millis,
-    /// Units that came back while this difference was missing, and were attributed to a restock.
+    /// For missing units, those that came back meanwhile and were attributed to a restock. For a surplus, the restocked
+    /// units that later readings lacked.
     pub restocked: i64,
     /// True if an order explained a part of the missing units. That order may have been larger at
     /// the time of the reading.
     pub(crate) is_partly_sold: bool,
     /// The missing units that orders have explained since the last reading. The next reading may find them again.
     pub explained_units: i64,
-    /// True if another listing showed the same number first.
+    /// True if another listing showed the same number first, or if the number matches this listing's target by chance.
     pub has_twin: bool,
     /// True if pushes add this surplus to the target, so that the shop keeps the typed number.
     pub is_carried: bool,
@@ -78,6 +79,18 @@ pub struct EditMarks {
     /// The change of units that the listing does not show: its safety stock, and holds of other listings.
     #[serde(with = "formats::since_5")]
     pub unshown: i64,
+}
+
+impl EditMarks {
+    /// Attributes `absorbed` sales to the restocked units that readings lacked, unless they are known to be older than the
+    /// surplus. Such a restock hid them from a later reading, so they mask nothing. Returns their units.
+    fn unmask_restocked(&mut self, absorbed: i64) -> i64 {
+        let later = self.maybe_masked - (self.sold_before - self.masked).max(0);
+        let hidden = absorbed.min(self.restocked).min(later).max(0);
+        self.restocked -= hidden;
+        self.maybe_masked -= hidden;
+        hidden
+    }
 }
 
 /// The sum of a listing's differences that no order explained in time.
@@ -215,7 +228,13 @@ impl Listing {
     /// Updates the marks after a reading of the quantity `read`. `absorbed` is the result of
     /// [`balance`](Self::balance): above zero, open sales that had not lowered the quantity.
     /// Returns the absorbed units that masked no edit.
-    pub fn mark_edits(&mut self, before: &Self, read: i64, mut absorbed: i64, now: Millis) -> i64 {
+    pub fn mark_edits(
+        &mut self,
+        before: &Self,
+        (read, mut absorbed): (i64, i64),
+        terms: ReadingTerms,
+        now: Millis,
+    ) -> i64 {
         absorbed += self.range.unseen().reopened() - before.range.unseen().reopened();
         // A first count is a level, so nothing hides a part of it.
         absorbed *= i64::from(!self.discrepancy.uncounted);
@@ -224,6 +243,9 @@ impl Listing {
         let is_inexact = self.was_just_crossed(now);
         let push_ms = before.push_began(now).map_or(0, |began| now.saturating_sub(began));
         let restocked = (was_open.restocked - open.restocked + absorbed.min(0)).max(0);
+        // A restock that a push has overwritten hides no sale.
+        let trusts_restocks = terms.keeps_missing && !self.may_have_lost_orders();
+        let mut hidden = 0;
         for Difference { units, since, marks, .. } in self.discrepancy.unexplained.edits_mut() {
             let (sign, was_open, open) = if *units > 0 {
                 (1, was_open.sold, open.sold)
@@ -237,6 +259,10 @@ impl Listing {
                 marks.push_ms = push_ms;
             } else if sign < 0 {
                 marks.restocked += restocked;
+            } else if trusts_restocks {
+                marks.restocked += (-absorbed).min(before.range.open().restocked).max(0);
+                let units = marks.unmask_restocked(absorbed);
+                (absorbed, hidden) = (absorbed - units, hidden + units);
             }
             let masked = (sign * absorbed).clamp(0, marks.maybe_masked.abs());
             marks.masked += sign * masked;
@@ -247,7 +273,7 @@ impl Listing {
         if self.range.since_request().sold > 0 {
             self.record_partly_sold(0);
         }
-        absorbed
+        absorbed + hidden
     }
 
     /// Marks all missing units as partly sold, and requires a reading. The order may have shrunk
