@@ -289,15 +289,15 @@ fn sales_alone_change_no_stock_and_ask_nothing() {
 #[test]
 fn edits_among_sales_at_shopify() {
     assert_exact("shopify", SALES_ONLY, &[(Miss::Question, 4)]);
-    assert_exact("shopify", BUSY, &[(Miss::ReportedError, 6), (Miss::Question, 17)]);
-    assert_exact("shopify", RUSH, &[(Miss::ReportedError, 42), (Miss::Question, 57)]);
+    assert_exact("shopify", BUSY, &[(Miss::ReportedError, 2), (Miss::Question, 17)]);
+    assert_exact("shopify", RUSH, &[(Miss::ReportedError, 40), (Miss::Question, 57)]);
 }
 
 #[test]
 fn edits_among_sales_at_woocommerce() {
     assert_exact("woocommerce", SALES_ONLY, &[(Miss::Question, 4)]);
-    assert_exact("woocommerce", BUSY, &[(Miss::ReportedError, 6), (Miss::Question, 6)]);
-    assert_exact("woocommerce", RUSH, &[(Miss::ReportedError, 44), (Miss::Question, 38)]);
+    assert_exact("woocommerce", BUSY, &[(Miss::ReportedError, 2), (Miss::Question, 6)]);
+    assert_exact("woocommerce", RUSH, &[(Miss::ReportedError, 40), (Miss::Question, 38)]);
 }
 
 #[test]

@@ -1020,7 +1020,7 @@ fn a_hidden_sale_may_explain_a_later_reading() {
 // The sale and the restock cancel out in the next reading. Taking that sale for a part of the edit would create its units.
 #[test]
 fn a_sale_that_a_restock_hides_is_no_part_of_an_edit() {
-    for units in [1, 2] {
+    for (units, is_sale_first) in [(1, false), (2, false), (1, true), (2, true)] {
         let mut shops = Shops::with(Accept, 1, 500);
         shops.sell(0, units);
         shops.rest();
@@ -1030,13 +1030,37 @@ fn a_sale_that_a_restock_hides_is_no_part_of_an_edit() {
         shops.sell(0, units);
         let cancel = OrderChange::Cancel { restocks: true };
         let cancelled = shops.stores[0].change(0, cancel, shops.node.now).unwrap();
-        shops.deliver(0, vec![cancelled]);
-        shops.sync();
-        shops.poll(0);
-        shops.rest_and_confirm();
+        let mut reports = [vec![cancelled], std::mem::take(&mut shops.orders[0])];
+        reports.rotate_left(usize::from(is_sale_first));
+        for facts in reports {
+            shops.deliver(0, facts);
+            shops.sync();
+        }
+        shops.rest();
         shops.assert(530, &[]);
         assert!(!shops.needs_count());
     }
+}
+
+// A sale from before the edit cannot be hidden by a later restock. Counting it so would lose its units.
+#[test]
+fn a_skipped_restock_leaves_an_older_sale_in_the_edit() {
+    let mut shops = Shops::with(Accept, 1, 500);
+    shops.sell(0, 1);
+    shops.rest();
+    shops.sell(0, 2);
+    shops.node.now += 3 * SECOND_MS;
+    shops.set(0, 527);
+    shops.sync();
+    shops.poll(0);
+    shops.sync();
+    // Any sooner, the reading of the edit could include the restock.
+    shops.node.now += 3 * SECOND_MS;
+    let cancel = OrderChange::Cancel { restocks: false };
+    let cancelled = shops.stores[0].change(0, cancel, shops.node.now).unwrap();
+    shops.deliver(0, vec![cancelled]);
+    shops.rest_and_confirm();
+    shops.assert(528, &[]);
 }
 
 // The second sale leaves the number that was about to be pushed. That looked like an echo, and the doubt passed to the edit.

@@ -48,11 +48,6 @@ impl Listing {
             && self.discrepancy.unexplained.found().is_empty()
     }
 
-    /// Returns true if a push may have overwritten an order since the listing was last at rest.
-    pub(super) fn may_have_lost_orders(&self) -> bool {
-        self.discrepancy.edit_balance.is_some_and(|balance| !balance.tolerance.is_empty())
-    }
-
     fn balance_mut(&mut self, now: Millis) -> &mut EditBalance {
         let balance = self.discrepancy.edit_balance.get_or_insert_default();
         balance.changed_at = now;

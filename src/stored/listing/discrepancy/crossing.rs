@@ -67,6 +67,12 @@ impl Listing {
         self.push.in_flight().and(pushes.last()).map(|(_, at)| at)
     }
 
+    /// Returns true if a recent push was of the kind that can overwrite an order.
+    pub(crate) fn has_overwriting_push(&self, now: Millis) -> bool {
+        let mut traces = self.discrepancy.traces.recent(now);
+        traces.any(|(trace, _)| matches!(trace, Trace::Pushed { overwrites: true, .. }))
+    }
+
     /// Returns true if a push may have overwritten an order.
     fn is_crossed_by_push(&self, order: OrderTiming, now: Millis) -> bool {
         let at = order.latest;

@@ -82,6 +82,14 @@ pub struct EditMarks {
 }
 
 impl EditMarks {
+    /// Records restocked units that a reading lacks. If `is_recent`, an earlier reading may have included them, and taken the
+    /// sales that they hid for masked ones.
+    fn miss_restock(&mut self, units: i64, is_recent: bool) {
+        let hidden = if is_recent { units.min(self.masked - self.sold_before).max(0) } else { 0 };
+        self.masked -= hidden;
+        self.restocked += units - hidden;
+    }
+
     /// Attributes `absorbed` sales to the restocked units that readings lacked, unless they are known to be older than the
     /// surplus. Such a restock hid them from a later reading, so they mask nothing. Returns their units.
     fn unmask_restocked(&mut self, absorbed: i64) -> i64 {
@@ -244,7 +252,7 @@ impl Listing {
         let push_ms = before.push_began(now).map_or(0, |began| now.saturating_sub(began));
         let restocked = (was_open.restocked - open.restocked + absorbed.min(0)).max(0);
         // A restock that a push has overwritten hides no sale.
-        let trusts_restocks = terms.keeps_missing && !self.may_have_lost_orders();
+        let trusts_restocks = terms.keeps_missing && !self.has_overwriting_push(now);
         let mut hidden = 0;
         for Difference { units, since, marks, .. } in self.discrepancy.unexplained.edits_mut() {
             let (sign, was_open, open) = if *units > 0 {
@@ -260,7 +268,8 @@ impl Listing {
             } else if sign < 0 {
                 marks.restocked += restocked;
             } else if trusts_restocks {
-                marks.restocked += (-absorbed).min(before.range.open().restocked).max(0);
+                let lacking = (-absorbed).min(before.range.open().restocked).max(0);
+                marks.miss_restock(lacking, now <= *since + LISTED_AT_ONCE_MS + SETTING_KEEP_MS);
                 let units = marks.unmask_restocked(absorbed);
                 (absorbed, hidden) = (absorbed - units, hidden + units);
             }
