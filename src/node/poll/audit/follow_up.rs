@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use channels::catalogue::LookupResult;
-use connectors::lagging::LAG;
 use state::allocation::Exposures;
 use state::audit::{Defect, FindingSubject, Findings, TargetRange, Uncontrolled};
 use state::limits::AUDIT_BATCH_MAX;
@@ -157,7 +156,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
     /// The listings whose single push is long overdue, and that have no open finding. The pusher will take it for applied.
     fn overdue(&self, findings: &Findings) -> Suspects {
         let (now, is_on) = (self.now(), self.poller.channel.poll.audit().0 > 0);
-        let allowed = self.poller.channel.delay().map_or(LAG, |delay| delay.deadline);
+        let allowed = self.push_deadline();
         self.read_state(|state| {
             let flights = state.flights().of(self.name).take(AUDIT_BATCH_MAX);
             let overdue = flights.take_while(|(deadline, _)| {

@@ -205,10 +205,14 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
                 || self.poller.metrics.sent.explains(self.name, name, finding.found, read_at))
     }
 
+    /// The time within which the channel must show a push.
+    pub(super) fn push_deadline(&self) -> Duration {
+        self.poller.channel.delay().map_or(LAG, |delay| delay.deadline)
+    }
+
     /// Returns true if a listing has shown this quantity beyond the deadline of a push. A repetition gets no new deadline.
     fn is_ignored(&self, name: &str, shown: i64) -> bool {
-        let deadline = self.poller.channel.delay().map_or(LAG, |delay| delay.deadline);
-        self.poller.metrics.notes.not_shown_for(self.name, name, shown) >= deadline
+        self.poller.metrics.notes.not_shown_for(self.name, name, shown) >= self.push_deadline()
     }
 
     /// Reads listings with an open finding once, and brings each finding up to date. No call is spent on a listing whose

@@ -82,16 +82,16 @@ pub struct EditMarks {
 }
 
 impl EditMarks {
-    /// Records restocked units that a reading lacks. If `is_recent`, an earlier reading may have included them, and taken the
-    /// sales that they hid for masked ones.
+    /// Records restocked units that a reading lacks. A sale and a restock cancel out, so that sale may have been added to the
+    /// edit by mistake. If the edit `is_recent`, the sale is taken out again.
     fn miss_restock(&mut self, units: i64, is_recent: bool) {
         let hidden = if is_recent { units.min(self.masked - self.sold_before).max(0) } else { 0 };
         self.masked -= hidden;
         self.restocked += units - hidden;
     }
 
-    /// Attributes `absorbed` sales to the restocked units that readings lacked, unless they are known to be older than the
-    /// surplus. Such a restock hid them from a later reading, so they mask nothing. Returns their units.
+    /// Matches `absorbed` sales with restocks that earlier readings lacked, and returns the matched units. They cancelled
+    /// out, so they are no part of the edit. Sales from before the edit are never matched.
     fn unmask_restocked(&mut self, absorbed: i64) -> i64 {
         let later = self.maybe_masked - (self.sold_before - self.masked).max(0);
         let hidden = absorbed.min(self.restocked).min(later).max(0);
