@@ -1,14 +1,14 @@
 //! Has listings read after a shipment, at a channel that may put shipped units back on sale.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use channels::ParseResult;
 use channels::poll::PolledRecord;
 use futures::future::try_join_all;
-use state::Command;
 use state::command::Fact;
 use state::limits::MINUTE_MS;
-use state::listing::{Class, Listing};
+use state::listing::{Class, Listing, sku_of};
+use state::{Command, Id};
 
 use super::{PROPOSE_TIMEOUT, PollPause, Poller};
 use crate::inbox::RecordStore;
@@ -52,31 +52,48 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         shipped: BTreeSet<(String, u64)>,
     ) -> Result<(), PollPause> {
         let name = self.channel.name.as_str();
-        let (mut urgent, mut others) = (BTreeSet::new(), BTreeSet::new());
+        let (mut skus, mut readings) = (BTreeSet::new(), BTreeMap::new());
+        let before_0_5 = self.cluster.read_state(|state| state.before_0_5());
         self.cluster.read_state(|state| {
             for (sku, at) in shipped {
-                // An urgent request covers all ship nodes of a SKU.
-                let may_wait =
-                    !state.before_0_5() && state.data().listed_on(name, &sku).count() == 1;
-                match state.data().listing(name, &sku).and_then(|listing| urgency(&listing, at)) {
-                    Some(Class::Return) if may_wait => others.insert(sku),
-                    Some(_) => urgent.insert(sku),
-                    None => continue,
-                };
+                let id = Id::from(sku.as_str());
+                for (key, listing) in state.data().listed_on(name, &sku) {
+                    let listing = listing.get();
+                    let Some(class) = urgency(&listing, at) else { continue };
+                    let class = if before_0_5 { Class::Sale } else { class };
+                    skus.insert(sku.clone());
+                    if !is_awaiting_call(&listing, class) {
+                        let known = readings.entry(key.name(&id)).or_insert(class);
+                        *known = class.min(*known);
+                    }
+                }
             }
         });
-        self.metrics.shipments.record(name, urgent.union(&others));
-        let others = others.iter().map(|sku| (sku.as_str().into(), Class::Return));
-        self.request_readings(&others.collect::<Vec<_>>()).await;
-        let report = async |sku| {
-            let command =
-                Command::PushNow { channel: name.into(), sku: Some(sku), release_through: None };
+        self.metrics.shipments.record(name, skus.iter());
+        let (urgent, others): (Vec<_>, Vec<_>) =
+            readings.into_iter().partition(|(_, class)| *class == Class::Sale);
+        self.request_readings(&others).await;
+        let report = async |(listing, _): (Id, Class)| {
+            let channel = name.into();
+            let command = if before_0_5 {
+                // Older members may know no request for a single listing.
+                let sku = Some(sku_of(&listing).into());
+                Command::PushNow { channel, sku, release_through: None }
+            } else {
+                Command::Read { channel, listing: listing.to_string() }
+            };
             let committed = self.cluster.propose(&command, PROPOSE_TIMEOUT).await;
             committed.map(drop).map_err(|_| AcceptError::NotAgreed)
         };
         try_join_all(urgent.into_iter().map(report)).await?;
         Ok(())
     }
+}
+
+/// Returns true if a listing already waits for a call of this class, which reads it. A further request would make it read
+/// again before its push, and frequent polls would keep that push from ever being sent.
+fn is_awaiting_call(listing: &Listing, class: Class) -> bool {
+    listing.is_due() && listing.push.stale().is_some_and(|change| change.class <= class)
 }
 
 /// The class of the reading that a listing needs because of units that were shipped at this time.
@@ -93,7 +110,7 @@ fn urgency(listing: &Listing, shipped_at: u64) -> Option<Class> {
 
 #[cfg(test)]
 mod tests {
-    use state::listing::ListingRecord;
+    use state::listing::{ListingRecord, PendingChange};
 
     use super::*;
 
@@ -106,5 +123,18 @@ mod tests {
         };
         assert_eq!([class(0, 0), class(2, 0)], [Some(Class::Sale), Some(Class::Return)]);
         assert_eq!([class(0, 2_000), class(0, 61_000)], [Some(Class::Return), None]);
+    }
+
+    #[test]
+    fn a_waiting_listing_is_only_requested_again_to_hurry_it() {
+        let is_awaiting = |waits, class| {
+            let stale = Option::map(waits, |class| PendingChange::new(class, 0));
+            let record = ListingRecord { stale, ..ListingRecord::default() };
+            is_awaiting_call(&Listing::from(record), class)
+        };
+        assert!(is_awaiting(Some(Class::Sale), Class::Sale));
+        assert!(is_awaiting(Some(Class::Sale), Class::Return));
+        assert!(!is_awaiting(Some(Class::Return), Class::Sale));
+        assert!(!is_awaiting(None, Class::Return));
     }
 }
