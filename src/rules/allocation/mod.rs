@@ -70,6 +70,8 @@ pub enum RaiseLimit {
     Unknown,
     /// Up to this quantity.
     To(i64),
+    /// Up to this quantity, because units that an unanswered push may have taken off the listing may be sold instead.
+    Doubtful(i64),
     /// A kit and its components together show more than there is. The kit is lowered to this quantity.
     Left(i64),
     /// The channel showed stock that the ledger never counted. The listing keeps its quantity until a person counts the
@@ -323,6 +325,10 @@ impl Data {
                         (max.clamp(min, uncapped), RaiseLimit::To(room))
                     }
                 };
+        } else if let Some(room) = self.room_beside_doubt(channel, listing, uncapped)
+            && uncapped > min
+        {
+            (allocation.desired, allocation.room) = (room.max(min), RaiseLimit::Doubtful(room));
         }
         let shows =
             if channel.definition.shows_on_hand() { listing.range.shown() } else { Some(min) };
@@ -338,6 +344,16 @@ impl Data {
                 test.target(&channel.definition, allocation.desired, allocation.uncapped);
         }
         Some(allocation)
+    }
+
+    /// The highest quantity to which a listing of shared stock may be raised, if an unanswered push may hide its sales.
+    /// The quantities of that push are always allowed: otherwise a lost feed would keep a listing sold out for half an hour.
+    fn room_beside_doubt(&self, channel: &Channel, listing: &Listing, target: i64) -> Option<i64> {
+        if self.before_0_5() {
+            return None;
+        }
+        let room = (target - listing.doubtful()).max(listing.range.unanswered()?.max);
+        (room < target && !channel.definition.shows_on_hand()).then_some(room)
     }
 
     /// Returns true if a split listing must not be raised at all, because a lost push may still set more than its `room`.

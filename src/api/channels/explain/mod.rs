@@ -446,6 +446,7 @@ const fn room(limit: RaiseLimit) -> (Option<i64>, &'static str) {
         RaiseLimit::Open => (None, "no raise is wanted, or nothing stands against it"),
         RaiseLimit::Unknown => (None, "another listing of the same stock was never read"),
         RaiseLimit::To(room) => (Some(room), "available, less what may still be sold elsewhere"),
+        RaiseLimit::Doubtful(room) => (Some(room), "available, less what may have been sold here"),
         RaiseLimit::Left(room) => {
             (Some(room), "what its components' own listings leave of them to bundles")
         }

@@ -232,6 +232,9 @@ impl ExplainPath<'_> {
                 let until = rfc3339(listing.range.unanswered().map_or(data.now, |push| push.until));
                 format!("an update or feed had no response, and may still be applied until {until}")
             }
+            RaiseLimit::Doubtful(room) if room <= shown => {
+                "an update had no response, so units that are gone there may be sold".into()
+            }
             RaiseLimit::OrdersUnread => "it is not raised until its orders can be read".into(),
             RaiseLimit::Restored => awaited(data).unwrap_or_default(),
             _ => DUE.into(),
