@@ -5,6 +5,7 @@
 //!
 //! A push without a response must not be repeated: its own effect would count as a sale.
 
+use super::api::gate;
 use super::outcome::{OfferAddress, PushError, QuantityRow, RowOutcome, TimedResponse};
 
 /// The quantity that a channel shows for a listing, or why there is none.
@@ -79,7 +80,7 @@ pub async fn set(
     let followed: Vec<QuantityRow> = rows
         .iter()
         .zip(&shown)
-        .map(|(row, shown)| followed(row, *shown.as_ref().unwrap_or(&row.from)))
+        .map(|(row, shown)| adapt(row, *shown.as_ref().unwrap_or(&row.from)))
         .collect();
     let evaluated = evaluate(&followed, &shown);
     let mut outcomes = channel.send(&left(&followed, &evaluated)).await?;
@@ -88,6 +89,15 @@ pub async fn set(
         *outcome = outcome.clone().instead_of(row, followed);
     }
     Ok(outcomes)
+}
+
+/// Returns the [`followed`] row for a reading, and records that it is about to be sent.
+pub(crate) fn adapt(row: &QuantityRow, shown: i64) -> QuantityRow {
+    let adapted = followed(row, shown);
+    if shown != row.from {
+        gate::record_adapted(&adapted);
+    }
+    adapted
 }
 
 /// Adapts a row to the quantity that its listing shows. Otherwise a SKU that sells every second could never be set.

@@ -224,6 +224,13 @@ pub enum RowOutcome {
     Stale,
     /// The result is unknown. Read the listing.
     Unknown,
+    /// The result is unknown, and the row was adapted as in [`Followed`](Self::Followed). Only the pusher returns this.
+    UnknownInstead {
+        /// The quantity that it showed right before.
+        read: i64,
+        /// The quantity that was sent.
+        quantity: i64,
+    },
     /// The result is unknown, because the answer is unclear for this reason.
     Unclear(String),
     /// It refused the row, and will refuse it until somebody fixes this.

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 use super::{AmazonSettings, account};
 use crate::account::Account;
 use crate::api::{ApiCall, HttpResponse};
-use crate::compared::{followed, unset};
+use crate::compared::{adapt, unset};
 use crate::lagging::{Delay, ReadStock, RecentSettings};
 use crate::outcome::{
     Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedResponse,
@@ -329,7 +329,7 @@ impl QuantityApi for AmazonClient {
         let began = Instant::now();
         let found = self.look_up(rows).await?;
         let adapted = rows.iter().zip(&found).map(|(row, found)| {
-            followed(row, found.as_ref().map_or(row.from, |listing| listing.shown))
+            adapt(row, found.as_ref().map_or(row.from, |listing| listing.shown))
         });
         let adapted: Vec<QuantityRow> = adapted.collect();
         let mut sent = OneByOne::default();

@@ -44,6 +44,9 @@ pub trait Gate: Send + Sync {
     fn is_newest(&self, _: &QuantityRow) -> bool {
         true
     }
+
+    /// Records the row that is about to be sent in place of the intended one.
+    fn record_adapted(&self, _: &QuantityRow) {}
 }
 
 tokio::task_local! {
@@ -75,6 +78,11 @@ pub(super) async fn pass_for(quota: Quota) -> Result<Option<u64>, NoResponse> {
 #[must_use]
 pub fn is_newest(row: &QuantityRow) -> bool {
     GATE.try_with(|gate| gate.is_newest(row)).unwrap_or(true)
+}
+
+/// Tells the pusher which row is about to be sent. A call without a response could not return that.
+pub(crate) fn record_adapted(row: &QuantityRow) {
+    GATE.try_with(|gate| gate.record_adapted(row)).unwrap_or_default();
 }
 
 /// Runs calls while a SKU gets a newer push.

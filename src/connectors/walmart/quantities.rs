@@ -21,7 +21,7 @@ use super::places::{KnownNodes, NodeTypes};
 use super::{FeedType, WalmartSettings, seller};
 use crate::account::Account;
 use crate::api::{ApiCall, HttpResponse};
-use crate::compared::{followed, unset};
+use crate::compared::{adapt, unset};
 use crate::lagging::{Delay, ReadStock, RecentSettings, key};
 use crate::outcome::{
     Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedResponse,
@@ -119,7 +119,7 @@ impl WalmartClient {
                 Err(reason) => return failed(reason),
                 Ok(before) => before,
             };
-        let sent = followed(row, before.shown);
+        let sent = adapt(row, before.shown);
         let amount = input_quantity(sent.quantity, before.reserved);
         let body = json!({ "sku": address.listing, "quantity": each(amount) });
         let response = self

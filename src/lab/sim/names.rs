@@ -101,6 +101,7 @@ pub(super) fn of_parts(command: &Command, reply: &Reply) -> Vec<&'static str> {
                 Settled::Unshipped(_) | Settled::DeductsShipped(_) => "unshipped units",
                 Settled::SetAside(_) | Settled::Committed(_) => "units set aside",
                 Settled::Lagged => "lagging reading",
+                Settled::Adapted { .. } => "adapted push without a confirmation",
                 Settled::Sold(_) => "count of sales",
             });
             names.collect()
@@ -116,6 +117,7 @@ pub(super) fn of_parts(command: &Command, reply: &Reply) -> Vec<&'static str> {
                 Settled::Unshipped(_) | Settled::DeductsShipped(_) => "unshipped units",
                 Settled::SetAside(_) | Settled::Committed(_) => "units set aside",
                 Settled::Lagged => "lagging reading",
+                Settled::Adapted { .. } => "adapted push without a confirmation",
                 Settled::Sold(_) => "count of sales",
             });
             names.collect()

@@ -256,10 +256,15 @@ impl<A: ClusterView> Pusher<A> {
         self.accepted.lock().push(push);
     }
 
-    /// Keeps a pending difference in flight until a reading shows it.
-    pub(super) fn await_difference(&self, row: QuantityRow, revision: u64) {
-        let push = AcceptedPush { is_difference: true, ..AcceptedPush::new(row, revision) };
+    /// Keeps an unanswered push in flight until a reading shows it, if it is a pending difference. Returns true if so.
+    pub(super) fn await_difference(&self, intended: &QuantityRow, revision: u64) -> bool {
+        let pending = self.client.pending_difference(&intended.place);
+        let Some(sent) = pending.filter(|sent| sent.quantity > sent.from) else { return false };
+        let follows = sent.from != intended.from;
+        let push =
+            AcceptedPush { is_difference: true, follows, ..AcceptedPush::new(sent, revision) };
         self.accepted.lock().push(push);
+        true
     }
 
     /// Returns true if this push was accepted and is not seen on the channel yet.
@@ -343,7 +348,12 @@ impl<A: ClusterView> Pusher<A> {
                 );
             }
             if let Some((result, reading)) = results {
-                outcomes.push(ListingTask::of(&one.row, one.revision).became(result));
+                let task = ListingTask::of(&one.row, one.revision);
+                if one.follows && matches!(result, Settled::Observed(_)) {
+                    let QuantityRow { from: read, quantity, .. } = one.row;
+                    outcomes.push(task.clone().became(Settled::Adapted { read, quantity }));
+                }
+                outcomes.push(task.became(result));
                 // The push is over, so this counts as a reading without a push.
                 outcomes.extend(reading.map(|read| ListingTask::of(&one.row, 0).became(read)));
             } else {

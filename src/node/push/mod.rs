@@ -57,7 +57,7 @@ use parking_lot::Mutex;
 use state::command::origin::Lane;
 use state::command::reply::{Intended, PushStep};
 use state::command::{ListingSpec, Outcome, Settled};
-use state::listing::{CommittedReading, CommittedUnits};
+use state::listing::{CommittedReading, CommittedUnits, Listing};
 use state::{Command, Reply};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -154,9 +154,24 @@ pub fn address(channel: &ChannelConfig, name: &str, spec: ListingSpec) -> OfferA
     OfferAddress { sku: name.into(), listing: spec.id, location, settings: spec.settings }
 }
 
+/// Returns true if a reading has not moved, although orders from before its request should have moved it.
+fn lacks_orders(listing: &Listing, read: i64) -> bool {
+    let (open, later) = (listing.range.open(), listing.range.since_request());
+    let moved = (open.restocked - later.restocked).max(0) - (open.sold - later.sold).max(0);
+    listing.push.in_flight().is_none()
+        && listing.range.shown() == Some(read)
+        && (read + moved).max(0) != read
+}
+
+/// Returns true for the remark that a push was adapted, which does not settle it.
+const fn is_adapted(outcome: &Outcome) -> bool {
+    matches!(outcome.result, Settled::Adapted { .. })
+}
+
 /// Returns true if every row has an outcome.
 fn have_outcomes(rows: &[(QuantityRow, u64)], outcomes: &[Outcome]) -> bool {
-    let settled: BTreeSet<&str> = outcomes.iter().map(|outcome| outcome.sku.as_str()).collect();
+    let settled = outcomes.iter().filter(|outcome| !is_adapted(outcome));
+    let settled: BTreeSet<&str> = settled.map(|outcome| outcome.sku.as_str()).collect();
     rows.iter().all(|(row, _)| settled.contains(row.place.sku.as_str()))
 }
 
@@ -379,6 +394,9 @@ impl<A: ClusterView> Pusher<A> {
         intent: u64,
         mut outcomes: Vec<Outcome>,
     ) -> Result<(), Lost> {
+        if self.cluster.read_state(|state| state.before_0_5()) {
+            outcomes.retain(|outcome| !is_adapted(outcome));
+        }
         if outcomes.is_empty() {
             return Ok(());
         }
@@ -454,23 +472,23 @@ impl<A: ClusterView> Pusher<A> {
     }
 
     /// The remark that forces a push, if a reading lags and was to settle open units, a shipment or a push.
+    /// On a channel with delayed readings, one that [lacks orders](lacks_orders) also counts as lagging.
     fn lagged(&self, outcome: &Outcome) -> Option<Outcome> {
-        let Settled::Observed(_) = outcome.result else { return None };
+        let Settled::Observed(read) = outcome.result else { return None };
         let task = self.listing_task(&outcome.sku, 0);
-        let is_lagged = self.client.lags(&task.place)
-            && self.cluster.read_state(|state| {
-                let listing = state.data().listing(&self.channel.name, &outcome.sku);
-                !state.before_0_3()
-                    && listing.is_some_and(|listing| {
-                        listing.push.in_flight().is_some()
-                            || !listing.range.open().is_empty()
-                            || listing.range.unsure().open() > 0
-                            || self
-                                .client
-                                .unshipped(&task.place)
-                                .is_some_and(|units| units < listing.range.unshipped())
-                    })
-            });
+        let (lags, unshipped) = (self.client.lags(&task.place), self.client.unshipped(&task.place));
+        let is_lagged = self.cluster.read_state(|state| {
+            let Some(listing) = state.data().listing(&self.channel.name, &outcome.sku) else {
+                return false;
+            };
+            let was_to_settle = listing.push.in_flight().is_some()
+                || !listing.range.open().is_empty()
+                || listing.range.unsure().open() > 0
+                || unshipped.is_some_and(|units| units < listing.range.unshipped());
+            let may_lag = self.channel.delay().is_some() && !state.before_0_5();
+            (lags && was_to_settle && !state.before_0_3())
+                || (may_lag && lacks_orders(&listing, read))
+        });
         is_lagged.then(|| task.became(Settled::Lagged))
     }
 

@@ -3,11 +3,13 @@
 //! A push may take several calls, some of them minutes apart: the shown quantity is read before it is set, and a
 //! document is uploaded before a feed is made from it. So the lease is checked again before each call.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 
 use super::lease::ChannelLease;
 use super::rate_limit::{RateLimiter, Urgency};
@@ -16,6 +18,9 @@ use connectors::api::gate::{Gate, through};
 
 /// Returns true if a row is the newest committed push of its SKU.
 pub(super) type IsNewest = Box<dyn Fn(&QuantityRow) -> bool + Send + Sync>;
+
+/// Rows that were adapted to a reading, by listing.
+pub(super) type AdaptedRows = Arc<Mutex<BTreeMap<String, QuantityRow>>>;
 
 /// The permit for the calls of one push or one reading.
 pub(super) struct CallPermit {
@@ -29,6 +34,8 @@ pub(super) struct CallPermit {
     is_newest: Option<IsNewest>,
     /// True once the newest rows were selected. From then on they grow old, so the calls no longer wait behind others.
     hurries: AtomicBool,
+    /// Receives the rows that a push sends in place of the intended ones.
+    adapted: AdaptedRows,
 }
 
 impl CallPermit {
@@ -42,6 +49,7 @@ impl CallPermit {
             paid,
             is_newest: None,
             hurries: AtomicBool::new(false),
+            adapted: AdaptedRows::default(),
         }
     }
 
@@ -61,6 +69,11 @@ impl CallPermit {
         is_newest: IsNewest,
     ) -> Self {
         Self { is_newest: Some(is_newest), ..Self::setting(rate_limiter, Urgency::Slow, own) }
+    }
+
+    /// The rows that the calls under this permit will have adapted.
+    pub(super) fn adapted(&self) -> AdaptedRows {
+        Arc::clone(&self.adapted)
     }
 
     /// Makes the calls under this permit.
@@ -88,6 +101,10 @@ impl Gate for CallPermit {
     fn is_newest(&self, row: &QuantityRow) -> bool {
         self.hurries.store(true, Ordering::Relaxed);
         self.is_newest.as_ref().is_none_or(|is_newest| is_newest(row))
+    }
+
+    fn record_adapted(&self, row: &QuantityRow) {
+        self.adapted.lock().insert(row.place.sku.clone(), row.clone());
     }
 }
 

@@ -53,6 +53,7 @@ impl RetrySchedule {
                 RowOutcome::Refused
                 | RowOutcome::Held(_)
                 | RowOutcome::Unknown
+                | RowOutcome::UnknownInstead { .. }
                 | RowOutcome::Unclear(_) => {
                     // A channel may report an outage row by row.
                     let is_own = inner.took_since(sku);

@@ -12,7 +12,7 @@ use state::limits::MINUTE_MS;
 use tokio::time::Instant;
 
 use super::lease::ChannelLease;
-use super::permit::{CallPermit, IsNewest};
+use super::permit::{AdaptedRows, CallPermit, IsNewest};
 use super::rate_limit::Urgency;
 use super::{Lost, Pusher, Round, Rows};
 use crate::metrics;
@@ -118,7 +118,7 @@ impl<A: ClusterView> Pusher<A> {
     pub(super) async fn push(&self, round: Round<'_>, rows: Rows) -> Result<Vec<Outcome>, Lost> {
         let (mut outcomes, mut unread) = (Vec::new(), Vec::new());
         let sent = rows.iter().map(|(row, _)| (row.place.sku.clone(), row.quantity));
-        let sent: BTreeMap<String, i64> = sent.collect();
+        let mut sent: BTreeMap<String, i64> = sent.collect();
         let mut parts: Vec<Rows> = vec![rows];
         while let Some(part) = parts.pop() {
             if part.is_empty() {
@@ -139,12 +139,13 @@ impl<A: ClusterView> Pusher<A> {
                     RowOutcome::AcceptedInstead { read, quantity } => {
                         self.accept(QuantityRow { from: read, quantity, ..row }, revision, true);
                     }
-                    RowOutcome::Unknown => match self.client.pending_difference(&row.place) {
-                        Some(sent) if sent.quantity > sent.from => {
-                            self.await_difference(sent, revision);
-                        }
-                        _ => unread.push(task),
-                    },
+                    RowOutcome::Unknown | RowOutcome::UnknownInstead { .. }
+                        if self.await_difference(&row, revision) => {}
+                    RowOutcome::UnknownInstead { read, quantity } => {
+                        sent.insert(row.place.sku, quantity);
+                        outcomes.push(task.clone().became(Settled::Adapted { read, quantity }));
+                        unread.push(task);
+                    }
                     other => task.record(other, &mut outcomes, &mut unread),
                 }
             }
@@ -217,7 +218,7 @@ impl<A: ClusterView> Pusher<A> {
         planted::spoil_rows(&mut plain);
         let all = |outcome: RowOutcome| Ok(vec![outcome; rows.len()]);
         let tries = if self.compares() { SEND_TRIES } else { 1 };
-        let mut unknown = false;
+        let (mut unknown, mut adapted) = (false, AdaptedRows::default());
         for earlier in 0..tries {
             if earlier > 0 {
                 self.rate_limiter.take(urgency).await;
@@ -227,6 +228,7 @@ impl<A: ClusterView> Pusher<A> {
                 return all(if unknown { RowOutcome::Unknown } else { RowOutcome::Refused });
             }
             let turn = CallPermit::setting(&self.rate_limiter, urgency, own);
+            adapted = turn.adapted();
             match turn.take(self.client.set(&plain, &key)).await {
                 Ok(response) => {
                     self.record_response(response.wait).await;
@@ -242,7 +244,7 @@ impl<A: ClusterView> Pusher<A> {
                         };
                         self.metrics.notes.defer(&self.channel.name, sku, reason);
                     }
-                    return Ok(response.value);
+                    return Ok(with_adapted(&plain, response.value, &adapted));
                 }
                 Err(PushError::Suspect(reason)) if !unknown => {
                     self.count_failure();
@@ -265,7 +267,7 @@ impl<A: ClusterView> Pusher<A> {
                 }
             }
         }
-        all(RowOutcome::Unknown)
+        Ok(with_adapted(&plain, vec![RowOutcome::Unknown; rows.len()], &adapted))
     }
 
     /// Sends many rows as one feed, and returns one outcome for each.
@@ -462,6 +464,7 @@ impl ListingTask {
             RowOutcome::Accepted
             | RowOutcome::AcceptedInstead { .. }
             | RowOutcome::Unknown
+            | RowOutcome::UnknownInstead { .. }
             | RowOutcome::Unclear(_) => return unread.push(self),
         };
         outcomes.push(self.became(settled));
@@ -475,6 +478,23 @@ impl ListingTask {
     pub(super) fn shows(self, shown: Result<i64, String>) -> Outcome {
         self.became(shown.map_or_else(Settled::Failed, Settled::Observed))
     }
+}
+
+/// Adds to each unknown outcome the row that was sent, if that was not the intended one.
+fn with_adapted(
+    rows: &[QuantityRow],
+    mut outcomes: Vec<RowOutcome>,
+    adapted: &AdaptedRows,
+) -> Vec<RowOutcome> {
+    let adapted = adapted.lock();
+    for (row, outcome) in rows.iter().zip(&mut outcomes) {
+        if let RowOutcome::Unknown | RowOutcome::Unclear(_) = outcome
+            && let Some(sent) = adapted.get(&row.place.sku)
+        {
+            *outcome = RowOutcome::UnknownInstead { read: sent.from, quantity: sent.quantity };
+        }
+    }
+    outcomes
 }
 
 /// An idempotency key that is the same for the same rows of the same intent, so that the channel recognises a

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `listings` | changes a listing, and schedules its push |
 //! | `pushes` | decides pushes and readings, and applies their outcomes |
+//! | `remarks` | outcomes that qualify another outcome of the same listing |
 //! | `owners` | the node that pushes; pauses, retries, scheduled readings and the end of a poll |
 //! | `polls` | when to poll a channel's orders to explain a difference |
 //! | `drift`, `decisions` | differences that no order explains; a person's decisions on them |
@@ -35,6 +36,7 @@ mod owned;
 pub(crate) mod owners;
 mod polls;
 pub(crate) mod pushes;
+mod remarks;
 mod test_push;
 pub mod unshipped;
 pub mod waiting;

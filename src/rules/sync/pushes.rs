@@ -8,7 +8,6 @@
 //! calls and readings. The normal lane sends *feeds*: bulk uploads that take minutes. An order's
 //! units are *open* until a reading shows whether the channel has counted them.
 
-use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::cell::Cell;
@@ -24,6 +23,7 @@ use crate::listing::{
 use crate::machine::{Engine, Work};
 use crate::sync::edits::EditMode;
 use crate::sync::owners::shortened;
+use crate::sync::remarks::Remarks;
 use crate::{Millis, Reply};
 
 impl Engine {
@@ -81,7 +81,9 @@ impl Engine {
             // A single call compares the old quantity by itself, so a guess from open orders is enough. If the guess
             // needs no push, or a push was lost, the listing is read.
             let by_orders = guess_shown(&listing, stale, shows_on_hand);
-            let guess = by_orders.filter(|guess| !fed && !is_outdated && *guess != quantity);
+            let is_forced = self.is_forced(&listing);
+            let guess =
+                by_orders.filter(|guess| !fed && !is_outdated && (is_forced || *guess != quantity));
             let guess = if self.may_guess(shadow) { guess } else { None };
             let step = match if unread { guess } else { listing.range.shown() } {
                 // Only the urgent lane reads, so that no reading is reported after a later one.
@@ -119,6 +121,26 @@ impl Engine {
             return true;
         }
         !is_shadow
+    }
+
+    /// Returns true if a push is needed even though the guessed quantity is the target.
+    fn is_forced(&self, listing: &Listing) -> bool {
+        if self.before_0_5() {
+            return false;
+        }
+        listing.push.must_push()
+    }
+
+    /// Returns true if the push that follows a lagging reading can start from the quantity that the open units predict.
+    fn pushes_after_lag(&self, channel: &Channel, listing: &Listing) -> bool {
+        if self.before_0_5() {
+            return false;
+        }
+        listing.push.in_flight().is_none()
+            && listing.by_orders().is_some()
+            && !channel.definition.shadow
+            && !channel.definition.shows_on_hand()
+            && !self.data.is_outdated(listing)
     }
 
     fn begin_push(&mut self, id: &ListingId, before: &Listing, mut push: InFlight, now: Millis) {
@@ -173,19 +195,15 @@ impl Engine {
             return Reply::Done;
         }
         self.spend(now, channel, calls);
-        let totals = outcomes.iter().filter_map(|outcome| match outcome.result {
-            Settled::Sold(total) => Some((outcome.sku.clone(), total)),
-            _ => None,
-        });
-        let totals: BTreeMap<_, _> = totals.collect();
+        let remarks = Remarks::by_listing(&outcomes);
         for outcome in outcomes {
-            let sold = totals.get(&outcome.sku).copied();
-            self.settle_one(work, channel, intent, outcome, sold);
+            let remarks = remarks.get(&outcome.sku).copied().unwrap_or_default();
+            self.settle_one(work, channel, intent, outcome, remarks);
         }
         Reply::Done
     }
 
-    /// Applies the outcome of one push or reading. `sold` is the channel's count of the listing's sales.
+    /// Applies the outcome of one push or reading.
     #[expect(clippy::too_many_lines, reason = "one arm for each kind of outcome")]
     fn settle_one(
         &mut self,
@@ -193,7 +211,7 @@ impl Engine {
         channel: &str,
         intent: u64,
         outcome: Outcome,
-        sold: Option<i64>,
+        remarks: Remarks,
     ) {
         let Outcome { sku: name, listing: id, revision, result } = outcome;
         let (stamp, listing_id) = (work.stamp, ListingId::parse(channel, &name));
@@ -216,6 +234,7 @@ impl Engine {
         let is_shadow_test = channel_state.definition.shadow && before.push.test_push().is_some();
         let doubts_lowering = self.may_hold_lowered_units(channel_state, &listing_id.sku);
         let is_complete = terms.takes_edits && !self.data.takes_split_stock(&listing_id.sku);
+        let may_skip_reading = self.pushes_after_lag(channel_state, &before);
         // A reading from before the newest request is discarded, and so is its count of sales.
         let finds_purchases = terms.keeps_missing
             && channel_state.definition.capabilities().lists_when_paid
@@ -236,7 +255,7 @@ impl Engine {
                 unseen.set(Some(listing.mark_edits(&before, (read, absorbed), terms, stamp.now)));
             }
             if finds_purchases {
-                listing.record_purchases(&before, sold, terms, stamp.now);
+                listing.record_purchases(&before, remarks.sold, terms, stamp.now);
             }
         };
         let confirm = |listing: &mut Listing, push: InFlight| {
@@ -270,9 +289,15 @@ impl Engine {
                     confirm(listing, InFlight { quantity, from, ..push })
                 })
             }
+            // The open units stay open, and the forced push expects them.
+            (Settled::Observed(_), None) if remarks.is_lagged && may_skip_reading => None,
             (Settled::Observed(quantity), _) if push.is_some() || before.may_be_read_by(intent) => {
                 let uncounted = self.uncounted(&listing_id);
+                let adapted = push.and_then(|push| remarks.sent_instead(push));
                 self.change_listing(&listing_id, |listing| {
+                    if let Some(adapted) = adapted {
+                        listing.adapt_push(adapted, intent, terms, stamp);
+                    }
                     listing.observe(quantity, intent, terms, stamp);
                     listing.range.feed_was_read(revision, stamp.now);
                     listing.record_uncounted(uncounted, terms, stamp.now);
@@ -281,7 +306,7 @@ impl Engine {
                 self.clear_hidden_debt(&listing_id, &before, quantity);
                 self.read_for_count(work, &listing_id, &before);
                 // A reading that finds the pushed quantity is reported as a confirmed push.
-                push.filter(|push| push.quantity == quantity)
+                adapted.or(push).filter(|push| push.quantity == quantity)
             }
             (Settled::Refused, Some(_)) => {
                 self.change_listing(&listing_id, |listing| listing.push.abort());

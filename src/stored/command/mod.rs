@@ -532,4 +532,12 @@ pub enum Settled {
     /// The channel's count of all units that the listing has sold, paid or not, as of the reading or push beside this outcome.
     #[serde(rename = "since 5: Sold")]
     Sold(i64),
+    /// The push that the reading beside this outcome settles was adapted as in [`Followed`](Self::Followed).
+    #[serde(rename = "since 5: Adapted")]
+    Adapted {
+        /// The quantity right before the push.
+        read: i64,
+        /// The quantity that was sent.
+        quantity: i64,
+    },
 }

@@ -16,8 +16,9 @@
 //! 3. **A confirmed push counts as a reading.** After it, only units that arrived since the push was decided are open.
 //! 4. **An unanswered push counts as both quantities**, the old and the new one. The listing is read at once, and again
 //!    when the channel can no longer apply the push. Until then, units that the push may have taken off sale are
-//!    [in doubt](Listing::doubtful): they may have been sold instead, so no other listing is raised by them. A lost feed
-//!    may be applied and sell out between two readings, so a split listing that it could raise gets no other raise.
+//!    [in doubt](Listing::doubtful): they may have been sold instead, so neither it nor another listing is raised by them. A
+//!    lost feed may be applied and sell out between two readings, so a split listing that it could raise gets no other raise.
+//!    If the push was [adapted](Listing::adapt_push) to a reading, both quantities are those of the adapted push.
 //! 5. **Unexplained units end.** Once the channel has listed all orders from before the reading,
 //!    the remaining units are an accepted edit, or a [drift](crate::sync::drift) for a person to
 //!    decide on. [Leeway](ListingLeeway) excuses units that late order events may have caused.
@@ -28,7 +29,7 @@
 //! 7. **A rejection concerns one number.** A failed listing is retried when its target has changed
 //!    much, when the channel reports anything about it, soon if it shows too much, and once a day.
 //! 8. **A reading that lags is no evidence.** It cannot tell what became of open units or of a push, so the target is
-//!    pushed even if it equals `shown`.
+//!    pushed even if it equals `shown`. Open units stay open if that push can start from the quantity that they predict.
 //!
 //! | module | holds |
 //! | --- | --- |

@@ -40,6 +40,20 @@ fn lagging_readings_do_not_empty_shops() {
     assert_reached("--sales 2 --troubles scarce+lag");
 }
 
+// In these runs, an unanswered push hides a sale, or a stale reading equals the last push and hides a restock.
+#[test]
+fn rare_coincidences_do_not_hide_sales_or_restocks() {
+    let unanswered = "--sales 8 --troubles faults --modes shared";
+    let stale = "--sales 2 --troubles scarce+lag --modes split";
+    for (seed, row) in
+        [(1040, unanswered), (1041, unanswered), (1_799_092_712, unanswered), (1032, stale)]
+    {
+        let (is_reached, said) =
+            sim(&format!("--offers --seed {seed} --minutes 3 --no-yardstick {row}"));
+        assert!(is_reached, "{said}");
+    }
+}
+
 // A wrong offer that cannot be reproduced cannot be fixed.
 #[test]
 fn the_same_seed_is_the_same_run() {

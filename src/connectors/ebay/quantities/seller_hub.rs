@@ -247,7 +247,7 @@ pub(super) async fn set(ebay: &Ebay, rows: &[QuantityRow]) -> Result<Vec<RowOutc
             Err(NotShown::Never(reason)) => RowOutcome::Failed(reason),
             Err(NotShown::Now(reason)) => RowOutcome::Held(reason),
             Ok((listing, article)) => {
-                let row = compared::followed(intended, article.available);
+                let row = compared::adapt(intended, article.available);
                 let revision = Revision { index, listing, article, row };
                 if revision.row.quantity == article.available {
                     // eBay would count the call, and answer that it is redundant.

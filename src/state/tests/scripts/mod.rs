@@ -9,7 +9,8 @@
 //! * a delivery, `deliver CHANNEL ID`, with a line for each fact: `order 1001 v1 L1=MUG*2 L2=?*1`,
 //!   `refund 1001 v2 R1 L1=MUG*1 cancelled`, `unreadable WHY`. `from=NODE.INCARNATION seq=N` names its inbox and its
 //!   number there;
-//! * an owner's commands: `claim`, `intend`, `observe`, `confirm`, `follow`, `refuse`, `fail`, `renew`, `give-back`;
+//! * an owner's commands: `claim`, `intend`, `observe`, `confirm`, `follow`, `refuse`, `fail`, `renew`, `give-back`. `observe`
+//!   takes the remarks `lagged` and `adapted=READ,SENT`;
 //! * `sync CHANNEL SKU UNITS`: the owner reads and pushes a listing until nothing is due; at first the channel shows
 //!   this many units. `sync SKU`: all owners do so. `stocked SKU UNITS CHANNEL...`: a receipt that these channels show;
 //! * `channel`, `remove`, `policy`, `rebalance`, `measured`, `map`, `list`, `kit`, `limits`, `locations`, `pause`,
@@ -48,7 +49,9 @@ use std::path::Path;
 
 use state::allocation::velocity::Measured;
 use state::command::origin::{Lane, Origin};
-use state::command::{ApiRequest, Command, Fact, Movements, Segment, Settled, SkuSettings};
+use state::command::{
+    ApiRequest, Command, Fact, Movements, Outcome, Segment, Settled, SkuSettings,
+};
 use state::limits::SECOND_MS;
 use state::machine::restore::RestorePlan;
 use state::order::OrderId;
@@ -91,8 +94,8 @@ scripts! {
     orders: a_copy_of_an_order an_order_older_than_its_stock an_order_that_is_not_paid_yet
         an_order_that_names_no_listing cancellations fulfilment held_units orders_closed_by_hand
         orders_in_any_order shipped_from_another_place sold_before_it_was_connected two_orders_at_two_places;
-    pushes: a_refused_number a_restore a_sale_between_reading_and_setting an_answer_that_is_lost feeds pushing
-        six_sales_after_a_receipt;
+    pushes: a_refused_number a_restore a_sale_between_reading_and_setting an_adapted_push_without_an_answer
+        an_answer_that_is_lost feeds pushing six_sales_after_a_receipt;
     readings: a_count_at_the_channel a_lost_webhook a_reading_that_lags a_restock_that_hides_a_sale
         a_second_writer an_edit_by_hand an_opening_count an_order_that_moves_and_hides_a_sale an_order_that_moves_reopens_no_sale drifts
         observations readings_told_again;
@@ -448,6 +451,16 @@ impl Player {
             panic!("{settle:?}")
         };
         outcomes[0].listing = option(rest, "id").map_or(listing.spec.id, Into::into);
+        if let Some((read, quantity)) =
+            option(rest, "adapted").and_then(|sent| sent.split_once(','))
+        {
+            let [read, quantity] = [read, quantity].map(|units| units.parse().unwrap());
+            let result = Settled::Adapted { read, quantity };
+            outcomes.insert(0, Outcome { result, ..outcomes[0].clone() });
+        }
+        if rest.contains(&"lagged") {
+            outcomes.push(Outcome { result: Settled::Lagged, revision: 0, ..outcomes[0].clone() });
+        }
         Command::Settle { channel, epoch, lane: lane_of(rest), intent, calls, outcomes }
     }
 

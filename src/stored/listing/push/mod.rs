@@ -232,6 +232,18 @@ impl Listing {
         self.observe(quantity, intent, terms, stamp);
     }
 
+    /// Records the reading that the push in flight made before it sent `adapted` instead. The outcome is still unknown.
+    pub fn adapt_push(
+        &mut self,
+        adapted: InFlight,
+        intent: u64,
+        terms: ReadingTerms,
+        stamp: Stamp,
+    ) {
+        self.observe_before_write(adapted.from, intent, terms, stamp);
+        self.push.phase = PushPhase::InFlight(adapted);
+    }
+
     /// Records that the channel applied the push and shows its quantity.
     pub fn confirm(&mut self, push: InFlight, stamp: Stamp) {
         self.range.confirm(push.quantity, stamp.now);
