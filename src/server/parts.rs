@@ -121,13 +121,20 @@ impl NodeParts {
         stop: CancellationToken,
     ) -> Arc<Self> {
         let file = Config::clone(&admin.config);
-        // Stored settings must apply from the first request on.
-        let config = Arc::new(file.clone().with_stored(&admin.vault.settings()));
+        // Stored channels and settings must apply from the first request on: requests have waited at the ports since they
+        // were bound, and WooCommerce never repeats a webhook.
+        let names: Vec<String> = admin
+            .member()
+            .read_state(|state| state.data().connections.by_channel.keys().cloned().collect());
+        let connected: Vec<ChannelConfig> =
+            names.iter().filter_map(|name| admin.vault.channel(name).ok()).collect();
+        let config = file.clone().with_connected(&connected);
+        let config = Arc::new(config.with_stored(&admin.vault.settings()));
+        let configured = admin.with_config(Arc::clone(&config));
         let issuers = Arc::new(Issuers::new(&config.channels, &config.node.data_dir));
-        let webhooks = watch::Sender::new(Arc::new(webhooks(&admin, issuers)));
+        let webhooks = watch::Sender::new(Arc::new(webhooks(&configured, issuers)));
         let sessions = console::Sessions::default();
-        let apis =
-            watch::Sender::new(admin_routes(admin.with_config(Arc::clone(&config)), &sessions));
+        let apis = watch::Sender::new(admin_routes(configured, &sessions));
         let feeds = api::public(apis.subscribe());
         let pages = api::public_console(apis.subscribe());
         task::spawn_in(
@@ -140,8 +147,7 @@ impl NodeParts {
         task::spawn_in(&tasks, stop.child_token().run_until_cancelled_owned(upkeep));
         task::spawn_in(&tasks, api::serve(api, apis.subscribe(), stop.child_token()));
         let started = file.written.clone();
-        let running =
-            RunningParts { file, connected: Vec::new(), config, started, parts: BTreeMap::new() };
+        let running = RunningParts { file, connected, config, started, parts: BTreeMap::new() };
         let running = Mutex::new(running);
         let parts = Self { admin, clock, tasks, stop, webhooks, api: apis, sessions, running };
         parts.follow(&mut *parts.running.lock().await).await;
@@ -210,9 +216,12 @@ impl NodeParts {
     pub(super) async fn follow_connections(self: Arc<Self>) {
         let (vault, mut changed) = (&self.admin.vault, self.admin.read().watch());
         let mut followed = BTreeMap::new();
-        // `None` if the start has used some, which may have changed since.
-        let mut stored =
-            self.running.lock().await.config.stored.used.is_empty().then(BTreeMap::new);
+        // `None` if the start has used stored channels or settings, which may have changed since.
+        let mut stored = {
+            let running = self.running.lock().await;
+            (running.connected.is_empty() && running.config.stored.used.is_empty())
+                .then(BTreeMap::new)
+        };
         loop {
             changed.borrow_and_update();
             let index = self.admin.read().index();

@@ -6,7 +6,7 @@ use futures::future::join_all;
 use marketplace::connect::shop_settings;
 use marketplace::{ShopKind, SimulatedShop};
 use serde_json::{Value, json};
-use testkit::{Cluster, Node, until, until_true};
+use testkit::{CHANNEL, Cluster, Node, orders, unique, until, until_true};
 
 use crate::orders::search::run;
 use crate::support::seller::{shop, shows};
@@ -243,6 +243,26 @@ async fn units_that_a_shop_owes_are_not_counted() {
     store.set_available("MUG", -1).unwrap();
     connect(&cluster.nodes[0], "woo", &store, "--opening shop --live").await.unwrap();
     assert_eq!(cluster.nodes[0].get("/v1/stock/MUG").await["on_hand"], 2);
+}
+
+// Webhooks wait at the port while a node starts. WooCommerce never repeats one, so a 503 would leave its sale to the next poll.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restarted_node_accepts_the_webhooks_that_waited_for_it() {
+    let mut cluster = Cluster::start(1, |node| node.channels.clear()).await;
+    let node = &mut cluster.nodes[0];
+    let store = start(ShopKind::Shopify, "MUG", 100).await;
+    connect(node, CHANNEL, &store, "--opening shop").await.unwrap();
+    let secret = store.options().secret.clone();
+    for _ in 0..3 {
+        node.stop().await;
+        node.try_spawn().unwrap();
+        let first_status = async |_| {
+            let order = orders::create(unique(), "MUG", 1);
+            let webhook = orders::Webhook { secret: secret.clone(), ..order };
+            until("a response", async || Some(node.webhook(&webhook).await.ok()?.status)).await
+        };
+        assert_eq!(join_all((0..8).map(first_status)).await, [200; 8]);
+    }
 }
 
 // The report of shadow mode outlasted it, so `--live` ended with the advice to go live.
