@@ -80,11 +80,9 @@ impl Engine {
                 || may_be_fed && self.is_read_too_long_ago(&id.sku, &listing);
             // A single call compares the old quantity by itself, so a guess from open orders is enough. If the guess
             // needs no push, or a push was lost, the listing is read.
-            let by_orders = guess_shown(&listing, stale, shows_on_hand);
-            let is_forced = self.is_forced(&listing);
-            let guess =
-                by_orders.filter(|guess| !fed && !is_outdated && (is_forced || *guess != quantity));
-            let guess = if self.may_guess(shadow) { guess } else { None };
+            let guess = guess_shown(&listing, stale, shows_on_hand)
+                .filter(|guess| *guess != quantity || self.is_forced(&listing))
+                .filter(|_| !fed && !is_outdated && self.may_guess(shadow));
             let step = match if unread { guess } else { listing.range.shown() } {
                 // Only the urgent lane reads, so that no reading is reported after a later one.
                 None if fed => continue,
