@@ -45,9 +45,8 @@ fn lagging_readings_do_not_empty_shops() {
 fn rare_coincidences_do_not_hide_sales_or_restocks() {
     let unanswered = "--sales 8 --troubles faults --modes shared";
     let stale = "--sales 2 --troubles scarce+lag --modes split";
-    for (seed, row) in
-        [(1040, unanswered), (1041, unanswered), (1_799_092_712, unanswered), (1032, stale)]
-    {
+    let runs = [1010, 1040, 1041, 1_799_092_712].map(|seed| (seed, unanswered));
+    for (seed, row) in runs.into_iter().chain([(1032, stale)]) {
         let (is_reached, said) =
             sim(&format!("--offers --seed {seed} --minutes 3 --no-yardstick {row}"));
         assert!(is_reached, "{said}");

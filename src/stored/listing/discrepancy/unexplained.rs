@@ -71,16 +71,22 @@ impl Unexplained {
         self.0.iter().filter(|found| found.purchase.is_some()).map(|found| -found.units).sum()
     }
 
-    /// Replaces the newest missing units by a purchase. A restock that the same reading lacks comes
-    /// last, because the channel may have skipped it.
+    /// Replaces the newest missing units by a purchase. Doubtful units come after the others, because a push may have taken
+    /// them. A restock that the same reading lacks comes last, because the channel may have skipped it.
     pub(crate) fn mark_purchase(&mut self, purchase: Difference) {
         let is_reported = purchase.purchase == Some(UnlistedCause::ReportedSale);
         let is_meant =
             |found: &Difference| found.units < 0 && (is_reported || found.may_be_drift());
-        let gone = self.end_wait(Evidence::Superseded, -purchase.units, |found| {
+        let is_new = |found: &Difference| {
             is_meant(found) && found.since == purchase.since && !found.origin.is_hidden()
-        });
-        let rest = gone.iter().map(|part| part.units).sum::<i64>() - purchase.units;
+        };
+        let mut rest = -purchase.units;
+        for is_doubtful in [false, true] {
+            let gone = self.end_wait(Evidence::Superseded, rest, |found| {
+                is_new(found) && found.origin.is_doubtful() == is_doubtful
+            });
+            rest += gone.iter().map(|part| part.units).sum::<i64>();
+        }
         self.end_wait(Evidence::Superseded, rest, is_meant);
         self.add(purchase);
     }
