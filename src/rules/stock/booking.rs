@@ -397,6 +397,7 @@ impl Engine {
             &channel_state.definition,
             self.data.now,
         );
+        let placed = self.time_of_sale(movement);
         let moved = self.moved_by(channel, movement);
         let paced =
             if movement.kind == MovementKind::Sale { paced(movement, &moved) } else { None };
@@ -423,13 +424,21 @@ impl Engine {
                 match (shows_on_hand, is_uncertain) {
                     (true, _) => None,
                     (false, true) => Some(-listing.maybe_sold(-units, now)),
-                    (false, false) => Some(listing.moved(units, read_since, now)),
+                    (false, false) => Some(listing.moved(units, read_since, placed, now)),
                 }
             });
             if let Some(rest) = rest.flatten() {
                 self.record_explained(id, units, rest, movement.occurred);
             }
         }
+    }
+
+    /// The time of a sale by its channel's clock; `None` for any other movement.
+    fn time_of_sale(&self, movement: &NewMovement<'_>) -> Option<Millis> {
+        if self.before_0_5() {
+            return None;
+        }
+        movement.ordered_at.or(movement.occurred).filter(|_| movement.kind == MovementKind::Sale)
     }
 
     /// Notes that a channel did not make these sales at the booking's location, as was assumed, but at another one.

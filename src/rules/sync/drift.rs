@@ -350,7 +350,8 @@ impl Engine {
     /// show it later, or a push may have overwritten it.
     pub(crate) fn record_own_move(&mut self, id: &ListingId, units: i64, occurred: Option<Millis>) {
         let now = self.data.now;
-        let rest = self.change_listing(id, |listing| listing.moved(units, 0, now)).unwrap_or(0);
+        let rest =
+            self.change_listing(id, |listing| listing.moved(units, 0, None, now)).unwrap_or(0);
         self.record_explained(id, units, rest, occurred);
     }
 

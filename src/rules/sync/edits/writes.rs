@@ -196,7 +196,7 @@ impl Engine {
     fn accept_write(&mut self, work: &mut Work, id: &ListingId, mut edit: Edit) {
         let now = work.stamp.now;
         // With a time above 0, the oldest differences come first. Later orders can explain only the newer ones.
-        let rest = self.change_listing(id, |listing| listing.moved(edit.units, 1, now));
+        let rest = self.change_listing(id, |listing| listing.moved(edit.units, 1, None, now));
         self.record_explained(id, edit.units, rest.unwrap_or(0), Some(edit.found_at));
         // A reading may have recorded this write already.
         self.settle_edits(work);

@@ -17,7 +17,7 @@ use crate::listing::{Difference, Listing, Trace};
 const ORDER_TIME_STEP_MS: Millis = SECOND_MS;
 
 /// The shop's clock may be this far ahead unnoticed. Beyond that, a sale that is read before its order arrives becomes a question.
-const CLOCK_AHEAD_MS: Millis = SECOND_MS;
+pub(super) const CLOCK_AHEAD_MS: Millis = SECOND_MS;
 
 /// A reading that ends this long after an order may be the first one after it.
 const READ_WITHIN_MS: Millis = 3 * SECOND_MS;

@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use super::crossing::CLOCK_AHEAD_MS;
 use crate::listing::discrepancy::evidence::{Evidence, Wait};
 use crate::listing::{DifferenceOrigin, Edit, EditMarks, EditUncertainty, UnlistedCause};
 use crate::{Millis, limits};
@@ -283,12 +284,17 @@ impl Unexplained {
     /// Explains differences by units that a count or a movement removed (below zero) or added. Differences that a late
     /// push may have caused are left. Returns the units that explain nothing.
     pub fn explain(&mut self, units: i64) -> i64 {
-        self.explain_by(Evidence::Movement, 0, units)
+        self.explain_by(Evidence::Movement, 0, None, units)
     }
 
     /// Explains the differences found at `since` or later, and returns the units that explain
-    /// nothing. `since` is 0 if the time of the order is unknown.
-    pub(crate) fn explain_since(&mut self, since: Millis, mut units: i64) -> i64 {
+    /// nothing. `since` is 0 if the order may explain any difference. It then prefers the oldest one found after it was `placed`.
+    pub(crate) fn explain_since(
+        &mut self,
+        since: Millis,
+        placed: Option<Millis>,
+        mut units: i64,
+    ) -> i64 {
         // The order of a purchase may carry the time of its payment.
         for purchase in [UnlistedCause::ReportedSale, UnlistedCause::PossibleSale] {
             if units < 0 {
@@ -296,10 +302,16 @@ impl Unexplained {
                     -self.take(Evidence::Order, -units, |found| found.purchase == Some(purchase));
             }
         }
-        self.explain_by(Evidence::Order, since, units)
+        self.explain_by(Evidence::Order, since, placed, units)
     }
 
-    fn explain_by(&mut self, evidence: Evidence, since: Millis, units: i64) -> i64 {
+    fn explain_by(
+        &mut self,
+        evidence: Evidence,
+        since: Millis,
+        placed: Option<Millis>,
+        units: i64,
+    ) -> i64 {
         let sign = units.signum();
         let is_meant = |found: &Difference| {
             found.units.signum() == sign && found.may_be_drift() && since <= found.since
@@ -327,13 +339,27 @@ impl Unexplained {
                 (own.marks.has_twin, own.marks.uncertainty) = (false, None);
             }
             // The oldest come first, because a later order can explain only the newer ones.
-            self.0.reverse();
-            let rest = self.take(evidence, units.abs(), is_meant);
-            self.0.reverse();
-            return sign * rest;
+            return sign * self.take_oldest(evidence, units.abs(), is_meant);
         }
         let rest = self.take(evidence, units.abs(), is_echo);
+        // If the order took a newer unit, the wait of its own could end before the newer order is listed.
+        let rest = self.take_oldest(evidence, rest, |found| {
+            is_meant(found) && placed.is_some_and(|at| at <= found.since + CLOCK_AHEAD_MS)
+        });
         sign * self.take(evidence, rest, is_meant)
+    }
+
+    /// Like [`take`](Self::take), but begins with the oldest difference.
+    fn take_oldest(
+        &mut self,
+        evidence: Evidence,
+        units: i64,
+        is_meant: impl Fn(&Difference) -> bool,
+    ) -> i64 {
+        self.0.reverse();
+        let rest = self.take(evidence, units, is_meant);
+        self.0.reverse();
+        rest
     }
 
     /// Explains missing units that a late push may have caused by sold ones. Returns the units that it explained.

@@ -86,8 +86,14 @@ impl Listing {
     }
 
     /// Records units that the channel itself sold (below zero) or put back on sale. They first explain differences that
-    /// readings have found since `read_since`. Returns the units that explain nothing.
-    pub fn moved(&mut self, units: i64, read_since: Millis, now: Millis) -> i64 {
+    /// readings have found since `read_since`. `placed` is the time of a sale. Returns the units that explain nothing.
+    pub fn moved(
+        &mut self,
+        units: i64,
+        read_since: Millis,
+        placed: Option<Millis>,
+        now: Millis,
+    ) -> i64 {
         // If units have been missing for long, this order is probably not the one that took them. Then the channel took
         // the units of this order off after the last push, so the listing is read.
         let is_late = self
@@ -96,7 +102,7 @@ impl Listing {
             .missing_since()
             .is_some_and(|at| at + SETTING_KEEP_MS <= now);
         self.count_ordered(-units);
-        let mut rest = self.discrepancy.unexplained_mut().explain_since(read_since, units);
+        let mut rest = self.discrepancy.unexplained_mut().explain_since(read_since, placed, units);
         rest -= self.reopen_purchases(rest, now);
         self.move_test(rest);
         if rest != units {

@@ -44,7 +44,7 @@ impl Listing {
     /// units (gone without an order) into doubtful ones. Returns the remaining units.
     pub fn maybe_sold(&mut self, units: i64, now: Millis) -> i64 {
         self.count_ordered(units);
-        let rest = -self.discrepancy.unexplained_mut().explain_since(0, -units);
+        let rest = -self.discrepancy.unexplained_mut().explain_since(0, None, -units);
         self.move_test(-rest);
         self.discrepancy.unexplained_mut().add_uncertain(units - rest, now);
         if rest != units {
