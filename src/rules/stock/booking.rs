@@ -397,7 +397,7 @@ impl Engine {
             &channel_state.definition,
             self.data.now,
         );
-        let placed = self.time_of_sale(movement);
+        let sold_at = self.time_of_sale(movement);
         let moved = self.moved_by(channel, movement);
         let paced =
             if movement.kind == MovementKind::Sale { paced(movement, &moved) } else { None };
@@ -424,7 +424,7 @@ impl Engine {
                 match (shows_on_hand, is_uncertain) {
                     (true, _) => None,
                     (false, true) => Some(-listing.maybe_sold(-units, now)),
-                    (false, false) => Some(listing.moved(units, read_since, placed, now)),
+                    (false, false) => Some(listing.moved(units, read_since, sold_at, now)),
                 }
             });
             if let Some(rest) = rest.flatten() {
