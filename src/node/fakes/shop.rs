@@ -9,6 +9,7 @@ use channels::ParseResult;
 use channels::catalogue::{CataloguePage, ChangedProducts, LookupResult};
 use channels::poll::{PolledRecord, RecordsPage};
 use connectors::api::{ApiError, gate};
+use connectors::compared::UNKNOWN;
 use connectors::pushed::FEED_ROWS_MIN;
 use connectors::{
     Calls, OfferAddress, OrderSource, PushError, QuantityApi, QuantityRow, RowOutcome,
@@ -52,6 +53,8 @@ pub(crate) struct ShopState {
     pub(crate) unreadable: BTreeSet<String>,
     /// SKUs whose quantity the shop rejects.
     pub(crate) refused: BTreeSet<String>,
+    /// The number of further calls in which the shop denies that it has a SKU.
+    pub(crate) denied: BTreeMap<String, u32>,
     /// SKUs whose quantity the shop accepts, although it responds with an error.
     pub(crate) throws: BTreeSet<String>,
     /// True if the shop accepts quantities and never shows them.
@@ -79,6 +82,14 @@ pub(crate) struct ShopState {
     pub(crate) first_pages: usize,
     /// Orders that were listed on them.
     pub(crate) listed: usize,
+}
+
+impl ShopState {
+    /// Returns true if this call denies that the shop has a SKU.
+    fn denies(&mut self, sku: &str) -> bool {
+        let calls = self.denied.get_mut(sku).filter(|calls| **calls > 0);
+        calls.map(|calls| *calls -= 1).is_some()
+    }
 }
 
 impl FakeShop {
@@ -154,9 +165,11 @@ impl FakeShop {
 
     /// The result of a row, if its call succeeds.
     fn outcome(&self, row: &QuantityRow) -> RowOutcome {
-        let shop = self.lock();
+        let mut shop = self.lock();
         if !gate::is_newest(row) {
             RowOutcome::Refused
+        } else if shop.denies(&row.place.sku) {
+            RowOutcome::Failed(UNKNOWN.into())
         } else if !shop.stock.accepts(&row.place.sku, row.from) {
             RowOutcome::Stale
         } else if shop.throws.contains(&row.place.sku) {
@@ -205,13 +218,13 @@ impl QuantityApi for FakeShop {
         self.call().await?;
         self.lock().reads += 1;
         sleep(CALL_TIME).await;
-        let shop = self.lock();
+        let mut shop = self.lock();
         if offers.iter().any(|offer| shop.unreadable.contains(&offer.sku)) {
             return Err(PushError::Unknown("500".into()));
         }
-        Ok(TimedResponse::now(
-            offers.iter().map(|offer| Some(shop.stock.shows(&offer.sku))).collect(),
-        ))
+        let shown =
+            |offer: &OfferAddress| (!shop.denies(&offer.sku)).then(|| shop.stock.shows(&offer.sku));
+        Ok(TimedResponse::now(offers.iter().map(shown).collect()))
     }
 }
 

@@ -1,14 +1,15 @@
 //! Calls that set and read quantities, and what their answers mean for the next call.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::future::join_all;
-use state::Command;
 use state::command::{Outcome, Settled};
 use state::limits::MINUTE_MS;
+use state::listing::Listing;
+use state::{Command, State};
 use tokio::time::Instant;
 
 use super::lease::ChannelLease;
@@ -19,6 +20,7 @@ use crate::metrics;
 use crate::metrics::notes::{ChannelWork, NoteKind};
 use crate::planted::{self, Bug};
 use crate::replica::cluster_view::ClusterView;
+use connectors::outcome::NOT_KNOWN;
 use connectors::settings::without_secrets;
 use connectors::{OfferAddress, PushError, QuantityRow, RowOutcome};
 
@@ -58,7 +60,7 @@ impl<A: ClusterView> Pusher<A> {
 
     /// Like [`read_back`](Self::read_back), for listings at one location.
     async fn read_location(&self, tasks: Vec<ListingTask>, urgency: Urgency) -> Vec<Outcome> {
-        let mut outcomes = Vec::new();
+        let (mut outcomes, mut denied) = (Vec::new(), BTreeSet::new());
         let large = tasks.iter().map(|task| self.client.large_batch(&task.place)).min().flatten();
         let parts = tasks.chunks(large.unwrap_or_else(|| self.client.calls().reads_max).max(1));
         let mut parts: Vec<Vec<ListingTask>> = parts.map(<[ListingTask]>::to_vec).collect();
@@ -74,8 +76,16 @@ impl<A: ClusterView> Pusher<A> {
             {
                 Ok(response) => {
                     self.record_response(response.wait).await;
-                    let shown = part.into_iter().zip(response.value);
-                    outcomes.extend(shown.map(|(task, shown)| task.shows(shown)));
+                    let mut again = Vec::new();
+                    for (task, shown) in part.into_iter().zip(response.value) {
+                        match shown {
+                            Err(reason) if self.doubts(&task.place, &reason, &mut denied) => {
+                                again.push(task);
+                            }
+                            shown => outcomes.push(task.shows(shown)),
+                        }
+                    }
+                    parts.push(again);
                 }
                 Err(PushError::Suspect(reason)) => match part.pop() {
                     Some(task) if part.is_empty() => {
@@ -94,6 +104,18 @@ impl<A: ClusterView> Pusher<A> {
             }
         }
         outcomes
+    }
+
+    /// Returns true if a channel denies a working listing for the first time, so that the call should be repeated. One
+    /// response may just omit it. `denied` collects the SKUs for which this returned true.
+    fn doubts(&self, address: &OfferAddress, reason: &str, denied: &mut BTreeSet<String>) -> bool {
+        let was_working = |listing: Listing| {
+            listing.range.shown().is_some() && listing.push.failures() == 0 && !listing.removing
+        };
+        let listing = |state: &State| state.data().listing(&self.channel.name, &address.sku);
+        reason.starts_with(NOT_KNOWN)
+            && self.cluster.read_state(listing).is_some_and(was_working)
+            && denied.insert(address.sku.clone())
     }
 
     /// Reads until every outcome is known, or until several readings in a row return nothing: one listing that cannot
@@ -116,7 +138,7 @@ impl<A: ClusterView> Pusher<A> {
 
     /// Sends the committed quantities, and reads back listings that showed another quantity than expected.
     pub(super) async fn push(&self, round: Round<'_>, rows: Rows) -> Result<Vec<Outcome>, Lost> {
-        let (mut outcomes, mut unread) = (Vec::new(), Vec::new());
+        let (mut outcomes, mut unread, mut denied) = (Vec::new(), Vec::new(), BTreeSet::new());
         let sent = rows.iter().map(|(row, _)| (row.place.sku.clone(), row.quantity));
         let mut sent: BTreeMap<String, i64> = sent.collect();
         let mut parts: Vec<Rows> = vec![rows];
@@ -124,7 +146,7 @@ impl<A: ClusterView> Pusher<A> {
             if part.is_empty() {
                 continue;
             }
-            let (before, mut untouched) = (part.len(), Vec::new());
+            let (before, mut untouched, mut again) = (part.len(), Vec::new(), Vec::new());
             // Only the first call is followed up, so that sales of other listings do not wait for many.
             let results = if before == sent.len() {
                 self.set_following(round, &part).await?
@@ -135,6 +157,9 @@ impl<A: ClusterView> Pusher<A> {
                 let task = ListingTask::of(&row, revision);
                 match result {
                     RowOutcome::Untouched => untouched.push((row, revision)),
+                    RowOutcome::Failed(reason) if self.doubts(&row.place, &reason, &mut denied) => {
+                        again.push((row, revision));
+                    }
                     RowOutcome::Accepted => self.accept(row, revision, false),
                     RowOutcome::AcceptedInstead { read, quantity } => {
                         self.accept(QuantityRow { from: read, quantity, ..row }, revision, true);
@@ -159,7 +184,7 @@ impl<A: ClusterView> Pusher<A> {
                 });
                 outcomes.extend(alone);
             }
-            parts.push(untouched);
+            parts.extend([untouched, again]);
         }
         let read = self.read_all(unread, round.urgency).await;
         // A quantity that is shown was accepted, whatever the channel answered. The next sale of it need not wait.

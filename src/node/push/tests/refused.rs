@@ -273,3 +273,43 @@ async fn a_raise_that_is_overtaken_while_it_waits_is_not_sent() {
     assert!(sent_at(&shop, 1, 8).is_some(), "a lowering was held back");
     assert!(sent_at(&shop, 3, 28) < sent_at(&shop, 2, 23), "a correct raise was held back");
 }
+
+// A lowering would miss its window by 10 seconds, and a raise would wait for a day.
+#[tokio::test(start_paused = true)]
+async fn a_listing_that_one_response_omits_is_pushed_in_time() {
+    for (kind, is_read, shown) in [
+        (MovementKind::Sale, false, 8),
+        (MovementKind::Receipt, false, 10),
+        (MovementKind::Receipt, true, 10),
+    ] {
+        let node = world(definition(), 1, 2);
+        let shop = FakeShop::with(10, 0);
+        start(&node, 1, &shop);
+        node.moved(MovementKind::Receipt, 0..2, 9);
+        at_rest(&node).await;
+        shop.lock().denied.insert(sku(0), 1);
+        if is_read {
+            node.apply(Command::Reconcile { channel: CHANNEL.into(), unknown_for: 0 });
+            sleep(Duration::from_secs(5)).await;
+        }
+        node.moved(kind, 0..2, 1);
+        sleep(Duration::from_secs(5)).await;
+        assert_eq!([0, 1].map(|n| shop.shows(n)), [shown; 2], "{kind:?} {is_read}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deleted_listing_costs_one_further_call() {
+    let node = world(definition(), 1, 1);
+    let shop = FakeShop::with(10, 0);
+    start(&node, 1, &shop);
+    node.moved(MovementKind::Receipt, 0..1, 9);
+    at_rest(&node).await;
+    shop.lock().denied.insert(sku(0), 100);
+    node.moved(MovementKind::Sale, 0..1, 1);
+    for (seconds, calls) in [(5, 2), (15, 3)] {
+        sleep(Duration::from_secs(seconds)).await;
+        assert!(node.listing(0).is_refused());
+        assert_eq!(100 - shop.lock().denied[&sku(0)], calls);
+    }
+}
