@@ -37,6 +37,7 @@ use node::inbox::{Inbox, InboxLimits};
 use node::leader::chores;
 use node::leader::velocity;
 use node::metrics::NodeMetrics;
+use node::poll::survey::Surveys;
 use node::poll::{self, Poller};
 use node::push::{self, Pusher};
 use node::queue::client::TopicsClient;
@@ -211,10 +212,11 @@ impl SimProcess<'_> {
                     channel,
                     StorefrontApi::new(sim, market),
                     StorefrontApi::for_audits(sim, market),
+                    Surveys::every(config.allocation.reconcile_every.0),
                 )
             } else {
                 let client = SimShopApi { sim: sim.clone(), market };
-                self.connect(channel, client.clone(), client)
+                self.connect(channel, client.clone(), client, Surveys::default())
             });
         }
         tasks
@@ -226,12 +228,13 @@ impl SimProcess<'_> {
         channel: &ChannelConfig,
         client: impl QuantityApi + OrderSource + Clone,
         reader: impl QuantityApi,
+        surveys: Surveys,
     ) -> [AbortHandle; 2] {
         let poller = Poller {
             channel: channel.clone(),
             source: Box::new(client.clone()),
             reader: Some(Box::new(reader)),
-            surveys: poll::survey::Surveys::default(),
+            surveys,
             node: self.id,
             cluster: SimPeer::new(self.sim, self.n),
             intake: self.intake.clone(),

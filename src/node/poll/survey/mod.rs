@@ -3,6 +3,7 @@
 //!
 //! So a survey decides nothing, and an outdated quantity costs one reading. It runs beside the pusher, and holds up no push.
 
+mod early;
 mod pass;
 #[cfg(test)]
 mod tests;
@@ -174,9 +175,16 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let (mut began, mut interval) = (Instant::now(), every.min(LOW_EVERY_MS));
         let mut listed_at = (self.clock)();
         loop {
-            sleep_until(began + Duration::from_millis(interval)).await;
-            while !self.is_survey_due(survey, interval.max(every)) {
-                sleep(IDLE).await;
+            let scheduled = async {
+                sleep_until(began + Duration::from_millis(interval)).await;
+                while !self.is_survey_due(survey, interval.max(every)) {
+                    sleep(IDLE).await;
+                }
+            };
+            tokio::select! {
+                biased;
+                () = scheduled => {}
+                () = self.drifts_spread(survey), if !is_low && !takes_quota => {}
             }
             began = Instant::now();
             let now = (self.clock)();

@@ -2,6 +2,7 @@ use state::Command;
 use state::allocation::Policy;
 use state::channel::Definition;
 use state::command::ListingSpec;
+use state::command::origin::Lane;
 use state::ledger::MovementKind;
 use tokio_util::sync::CancellationToken;
 
@@ -10,8 +11,8 @@ use crate::fakes::{CHANNEL, FakeCluster, FakeShop};
 
 const OTHER: &str = "other";
 
-/// Surveys a channel with 500 listings that show their units. Another channel lists `SKU-7` too, and has no pusher.
-async fn surveyed(kind: &str, units: i64) -> (FakeCluster, FakeShop) {
+/// Surveys a channel whose listings show their units. Another channel lists `SKU-7` too, and has no pusher.
+async fn surveyed(kind: &str, listings: usize, units: i64) -> (FakeCluster, FakeShop) {
     let (node, shop) = (FakeCluster::new(1_900_000_000_000), FakeShop::with(250, 0));
     for name in [CHANNEL, OTHER] {
         let definition = Definition { home: Some(1), ..Definition::new(kind, "main") };
@@ -23,7 +24,7 @@ async fn surveyed(kind: &str, units: i64) -> (FakeCluster, FakeShop) {
         let spec = ListingSpec { id: sku.into(), ..ListingSpec::default() };
         node.apply(Command::List(vec![(sku.into(), channel.into(), spec)]));
     };
-    for sku in (0..500).map(|n| format!("SKU-{n}")) {
+    for sku in (0..listings).map(|n| format!("SKU-{n}")) {
         list(&sku, CHANNEL);
         node.record(&[node.movement(MovementKind::Receipt, &sku, units)]);
         shop.lock().stock.set(&sku, units);
@@ -37,8 +38,14 @@ async fn surveyed(kind: &str, units: i64) -> (FakeCluster, FakeShop) {
     poller.reader = Some(Box::new(shop.clone()));
     poller.surveys = Surveys::every(10 * MINUTE_MS);
     tokio::spawn(async move {
-        poller.survey().await;
-        drop(inbox);
+        let commit = async {
+            loop {
+                sleep(Duration::from_secs(1)).await;
+                poller.cluster.commit(&inbox, Lane::Urgent);
+                poller.cluster.commit(&inbox, Lane::Normal);
+            }
+        };
+        tokio::join!(poller.survey(), Box::pin(poller.request_poll()), commit);
     });
     sleep(Duration::from_secs(120)).await;
     (node, shop)
@@ -50,7 +57,7 @@ fn known_at(node: &FakeCluster, sku: &str) -> Millis {
 
 #[tokio::test(start_paused = true)]
 async fn a_drift_check_commits_only_the_listing_that_differs() {
-    let (node, shop) = surveyed("shopify", 3).await;
+    let (node, shop) = surveyed("shopify", 500, 3).await;
     let (known, reads) = (known_at(&node, "SKU-8"), shop.lock().reads);
     shop.lock().stock.set("SKU-9", 50);
     sleep(Duration::from_secs(500)).await;
@@ -59,10 +66,29 @@ async fn a_drift_check_commits_only_the_listing_that_differs() {
     assert_eq!(known_at(&node, "SKU-8"), known);
 }
 
+// Another app writes all quantities without a webhook. Pushes find only those of the SKUs that sell elsewhere.
+#[tokio::test(start_paused = true)]
+async fn a_few_drifts_bring_the_drift_check_forward() {
+    for (listings, written, sold, shown) in [(20, 0, 3, 9), (500, 50, 3, 9), (20, 0, 2, 0)] {
+        let (node, shop) = surveyed("woocommerce", listings, 9).await;
+        shop.lock().stock.compares = true;
+        (0..20).for_each(|n| shop.lock().stock.set(&format!("SKU-{n}"), written));
+        sleep(Duration::from_secs(30)).await;
+        let sale = |n| node.movement(MovementKind::Sale, &format!("SKU-{n}"), 1);
+        node.record(&(0..sold).map(sale).collect::<Vec<_>>());
+        sleep(Duration::from_secs(90)).await;
+        assert_eq!(shop.lock().stock.shows("SKU-19"), shown, "{listings} {sold}");
+        // The drifts that the check itself found start no further one.
+        let reads = shop.lock().reads;
+        sleep(Duration::from_secs(200)).await;
+        assert_eq!(shop.lock().reads, reads, "{listings} {sold}");
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_sale_of_a_last_unit_lowers_other_channels_before_its_order() {
     for (units, left) in [(3, 2), (9, 9)] {
-        let (node, shop) = surveyed("amazon", units).await;
+        let (node, shop) = surveyed("amazon", 500, units).await;
         shop.lock().stock.add("SKU-7", -1);
         sleep(Duration::from_secs(60)).await;
         let other =
@@ -74,7 +100,7 @@ async fn a_sale_of_a_last_unit_lowers_other_channels_before_its_order() {
 // The listing would stay at 0 if Walmart ended a reservation after the readings that follow its order.
 #[tokio::test(start_paused = true)]
 async fn a_drift_check_finds_changed_unshipped_units() {
-    let (_node, shop) = surveyed("walmart", 3).await;
+    let (_node, shop) = surveyed("walmart", 500, 3).await;
     for (unshipped, shown) in [(3, 0), (0, 3)] {
         shop.lock().unshipped.insert("SKU-9".into(), unshipped);
         sleep(Duration::from_secs(700)).await;
