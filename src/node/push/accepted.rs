@@ -145,10 +145,13 @@ impl AcceptedPush {
     }
 
     /// Returns true if the channel shows neither the old nor the accepted quantity, and no sale explains that. Restocked
-    /// units may also have turned the accepted quantity into the old one, which no later reading would change.
+    /// units may also have turned the accepted quantity into the old one, which no later reading would change. If they undo
+    /// only a part of a lowering, each reading passes for an old one, so the wait ends once readings usually catch up.
     fn is_overtaken_by(&self, shown: i64) -> bool {
-        let is_restocked = (1..=self.restocked).contains(&(self.row.from - self.row.quantity));
-        (shown != self.without || is_restocked) && self.since.elapsed() > REPORTED_WITHIN
+        let (lowered, age) = (self.row.from - self.row.quantity, self.since.elapsed());
+        let is_restocked = (1..=self.restocked).contains(&lowered)
+            || (1..lowered).contains(&self.restocked) && age > LAG;
+        (shown != self.without || is_restocked) && age > REPORTED_WITHIN
     }
 
     /// The pause until the next reading.
