@@ -69,6 +69,19 @@ impl Warehouses {
         self.supply(set) - taken.sum::<Units>()
     }
 
+    /// The units that the channels within some warehouses can divide. A deficit counts only if their warehouses connect
+    /// it with the stock.
+    fn divisible(&self, set: &WarehouseSet<'_>) -> Units {
+        let within = || self.sellers.values().filter(|seller| seller.is_within(set));
+        let is_separate = |part: &WarehouseSet<'_>| {
+            let is_outside =
+                |seller: &Seller| !seller.sells_from.iter().any(|at| part.contains(at));
+            part.is_subset(set)
+                && within().all(|seller| seller.is_within(part) || is_outside(seller))
+        };
+        self.sets().into_iter().filter(is_separate).map(|part| self.left(&part)).max().unwrap_or(0)
+    }
+
     /// The units that are left to sell in all warehouses.
     pub(crate) fn total(&self) -> Units {
         self.left(&self.stock.keys().collect())
@@ -110,7 +123,8 @@ impl Warehouses {
                         .collect();
                     let weight: Units =
                         group.iter().map(|channel| Units::from(channel.weight)).sum();
-                    (weight > 0).then(|| ((self.left(&set) - given).max(0), weight, group, set))
+                    (weight > 0)
+                        .then(|| ((self.divisible(&set) - given).max(0), weight, group, set))
                 });
             let Some((units, _, group, set)) = groups.min_by(|a, b| (a.0 * b.1).cmp(&(b.0 * a.1)))
             else {
@@ -130,19 +144,39 @@ impl Warehouses {
 mod tests {
     use super::*;
 
-    // Pre-ordered goods arrive at another warehouse, so the announced one stays below zero. Shares that ignore this deficit
-    // add up to more than the stock.
-    #[test]
-    fn shares_cover_the_deficit_of_a_warehouse() {
-        let stock = [("north", 0), ("south", 10)]
-            .map(|(name, received)| (name.into(), WarehouseStock { received, incoming: 0 }));
-        let mut all = Warehouses { stock: stock.into(), ..Warehouses::default() };
-        let sellers = [("ebay", &["north"][..], 3), ("shop", &["north", "south"], 0)];
+    /// The shares of channels with equal weights, given their warehouses and sold units.
+    fn shares<const N: usize>(
+        stock: &[(&str, Units)],
+        sellers: [(&str, &[&str], Units); N],
+    ) -> Vec<Units> {
+        let stock = stock
+            .iter()
+            .map(|&(name, received)| (name.into(), WarehouseStock { received, incoming: 0 }));
+        let mut all = Warehouses { stock: stock.collect(), ..Warehouses::default() };
         let channels = sellers.map(|(name, from, sold)| {
             let sells_from = from.iter().map(ToString::to_string).collect();
             all.sellers.insert(name.into(), Seller { sells_from, sold, ..Seller::default() });
             SellingChannel { name: name.into(), kind: name.into(), weight: 1, buffer: 0 }
         });
-        assert_eq!(all.shares(&channels.each_ref()), [0, 7]);
+        all.shares(&channels.each_ref())
+    }
+
+    // Pre-ordered goods arrive at another warehouse, so the announced one stays below zero. Shares that ignore this deficit
+    // add up to more than the stock.
+    #[test]
+    fn shares_cover_the_deficit_of_a_warehouse() {
+        let sellers = [("ebay", &["north"][..], 3), ("shop", &["north", "south"], 0)];
+        assert_eq!(shares(&[("north", 0), ("south", 10)], sellers), [0, 7]);
+    }
+
+    // Only the shop's sum includes the south, and it has more than its share.
+    #[test]
+    fn a_deficit_elsewhere_takes_nothing_from_a_warehouse() {
+        let sellers = [
+            ("ebay", &["main"][..], 0),
+            ("walmart", &["south"], 2),
+            ("shop", &["main", "north", "south"], 0),
+        ];
+        assert_eq!(shares(&[("main", 5), ("north", 22), ("south", 0)], sellers), [5, 0, 20]);
     }
 }
