@@ -6,10 +6,10 @@ use cluster::codec;
 use marketplace::ShopKind;
 use marketplace::season::{SKUS, sku_name};
 use oracle::JudgedItem;
-use state::Command;
 use state::command::{ApiRequest, MovementRequest, Movements, StockCount};
 use state::ledger::MovementKind;
 use state::listing::{EditUncertainty, ListingId};
+use state::{Command, Id};
 use tokio::time::sleep;
 
 use super::kinds::KINDS;
@@ -32,11 +32,11 @@ const ROUNDS_UNTIL_COUNT: u32 = 60;
 
 /// Edits while customers buy. Each question gets the answer that the shop is right, so a false one creates or loses units too.
 pub(super) async fn work(sim: Sim) {
-    let (mut typed, mut asked, mut calm_rounds) = (0, 0, 0);
+    let (mut typed, mut asked, mut calm_rounds) = (0, Vec::new(), 0);
     loop {
         sleep(EDITS_EVERY).await;
         sim.with(|world| {
-            asked += accept_drifts(world);
+            asked.extend(accept_drifts(world));
             if world.fronts().is_selling {
                 edit(&sim, world, &sku_name(typed % SKUS));
                 typed += 1;
@@ -44,11 +44,12 @@ pub(super) async fn work(sim: Sim) {
             }
             calm_rounds += 1;
             if calm_rounds == ROUNDS_UNTIL_COUNT {
-                asked += count_on_request(world);
+                asked.extend(count_on_request(world));
             }
-            if asked * ASKED_ONE_IN > typed {
-                world
-                    .breaks("I8", format!("the merchant was asked about {asked} of {typed} edits"));
+            if asked.len() * ASKED_ONE_IN > typed {
+                let (count, which) = (asked.len(), asked.join(", "));
+                let how = format!("the merchant was asked about {count} of {typed} edits: {which}");
+                world.breaks("I8", how);
             }
         });
     }
@@ -67,26 +68,30 @@ fn edit(sim: &Sim, world: &mut World, sku: &str) {
     }
 }
 
-/// Returns the number of accepted drifts that count towards the limit.
-fn accept_drifts(world: &mut World) -> usize {
-    let drifts = |world: &World| -> Vec<(u64, Option<EditUncertainty>)> {
+/// Describes the accepted drifts that count towards the limit.
+fn accept_drifts(world: &mut World) -> Vec<String> {
+    let drifts = |world: &World| -> Vec<(u64, Option<EditUncertainty>, Id)> {
         let known = world.log.head.state.data().drifts.by_listing().entries().iter();
         let of_edited = known.filter(|(ListingId { key, .. }, _)| {
             KINDS.iter().any(|kind| kind.name == key.channel() && EDITED.contains(&kind.shop))
         });
-        of_edited.map(|(_, drift)| (drift.number, drift.edits.uncertainty)).collect()
+        of_edited
+            .map(|(id, drift)| (drift.number, drift.edits.uncertainty, id.sku.clone()))
+            .collect()
     };
     let open = drifts(world);
-    for &(drift, _) in &open {
+    for &(drift, ..) in &open {
         world.commit(world.now, codec::encode(&Command::Decide { drift, accept: true }));
     }
     let left = drifts(world);
-    open.iter().filter(|one| one.1 != Some(EditUncertainty::Busy) && !left.contains(one)).count()
+    let asked =
+        open.iter().filter(|one| one.1 != Some(EditUncertainty::Busy) && !left.contains(one));
+    asked.map(|(_, reason, sku)| format!("{sku} ({reason:?})")).collect()
 }
 
-/// Counts the SKUs for which the hub asks, and returns their number.
-fn count_on_request(world: &mut World) -> usize {
-    let mut counted = 0;
+/// Counts the SKUs for which the hub asks, and describes each request.
+fn count_on_request(world: &mut World) -> Vec<String> {
+    let mut counted = Vec::new();
     for sku in (0..SKUS).map(sku_name) {
         let data = world.log.head.state.data();
         let Some(level) = data.level(&sku, LOCATION).filter(|level| data.needs_count(level)) else {
@@ -102,7 +107,7 @@ fn count_on_request(world: &mut World) -> usize {
         let asked = ApiRequest::Movements(Movements { atomic: false, movements: vec![count] });
         let request = Command::Request { idempotency: None, request: asked, token: None };
         world.commit(world.now, codec::encode(&request));
-        counted += 1;
+        counted.push(format!("{sku} (count)"));
     }
     counted
 }
