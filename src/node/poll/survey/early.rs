@@ -5,7 +5,7 @@
 
 use state::limits::MINUTE_MS;
 use state::{Millis, State};
-use tokio::time::sleep;
+use tokio::time::{Duration, sleep};
 
 use super::Survey;
 use crate::inbox::RecordStore;
@@ -14,28 +14,23 @@ use crate::replica::cluster_view::ClusterView;
 
 /// Drifts within a minute that suggest a common cause.
 const TOGETHER_MIN: usize = 3;
-/// Drifts that are found this soon after a check are its own results.
-const OWN_RESULTS_MS: Millis = MINUTE_MS;
+/// The shortest pause before an early check.
+const PAUSE: Duration = Duration::from_secs(60);
 
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
-    /// Returns once several new drifts were found together, and a survey may run. Call it at the end of a survey.
-    pub(super) async fn drifts_spread(&self, survey: Survey) {
-        let (name, surveyed_at) = (self.channel.name.as_str(), (self.clock)());
-        loop {
+    /// Returns once several drifts were found together after `surveyed_at`, and a survey may run. Those that the last survey
+    /// found count too, because the writer may not have finished.
+    pub(super) async fn drifts_spread(&self, survey: Survey, surveyed_at: Millis) {
+        sleep(PAUSE).await;
+        let is_due = |state: &State| have_spread(state, &self.channel.name, surveyed_at);
+        while !(self.may_survey(survey) && self.cluster.read_state(is_due)) {
             sleep(IDLE).await;
-            if self.may_survey(survey)
-                && self.cluster.read_state(|state| have_spread(state, name, surveyed_at))
-            {
-                return;
-            }
         }
     }
 }
 
-/// Returns true if several drifts of a channel were found within a minute, and after its last survey, audit or check.
-fn have_spread(state: &State, name: &str, surveyed_at: Millis) -> bool {
-    let Some(channel) = state.data().channels.get(name) else { return false };
-    let after = surveyed_at.max(channel.reconciled) + OWN_RESULTS_MS;
+/// Returns true if several drifts of a channel were found within a minute, and `after` a time.
+fn have_spread(state: &State, name: &str, after: Millis) -> bool {
     let drifts = state.data().drifts.by_listing().entries().iter();
     let drifts = drifts.filter(|(id, _)| id.channel() == name);
     let mut found: Vec<Millis> =

@@ -174,6 +174,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let every = if is_low { LOW_EVERY_MS } else { self.surveys.every };
         let (mut began, mut interval) = (Instant::now(), every.min(LOW_EVERY_MS));
         let mut listed_at = (self.clock)();
+        let mut surveyed_at = listed_at;
         loop {
             let scheduled = async {
                 sleep_until(began + Duration::from_millis(interval)).await;
@@ -184,10 +185,11 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             tokio::select! {
                 biased;
                 () = scheduled => {}
-                () = self.drifts_spread(survey), if !is_low && !takes_quota => {}
+                () = self.drifts_spread(survey, surveyed_at), if !is_low && !takes_quota => {}
             }
             began = Instant::now();
             let now = (self.clock)();
+            surveyed_at = now;
             let quota = self.daily_use();
             let mut addresses = self.addresses(move |listing| purpose.covers(listing)).await;
             addresses

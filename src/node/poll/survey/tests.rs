@@ -72,13 +72,16 @@ async fn a_few_drifts_bring_the_drift_check_forward() {
     for (listings, written, sold, shown) in [(20, 0, 3, 9), (500, 50, 3, 9), (20, 0, 2, 0)] {
         let (node, shop) = surveyed("woocommerce", listings, 9).await;
         shop.lock().stock.compares = true;
+        // A check just before the writes must not hide them.
+        node.apply(Command::Reconcile { channel: CHANNEL.into(), unknown_for: 0 });
+        sleep(Duration::from_secs(20)).await;
         (0..20).for_each(|n| shop.lock().stock.set(&format!("SKU-{n}"), written));
-        sleep(Duration::from_secs(30)).await;
         let sale = |n| node.movement(MovementKind::Sale, &format!("SKU-{n}"), 1);
         node.record(&(0..sold).map(sale).collect::<Vec<_>>());
         sleep(Duration::from_secs(90)).await;
         assert_eq!(shop.lock().stock.shows("SKU-19"), shown, "{listings} {sold}");
-        // The drifts that the check itself found start no further one.
+        // A check that finds nothing is the last.
+        sleep(Duration::from_secs(60)).await;
         let reads = shop.lock().reads;
         sleep(Duration::from_secs(200)).await;
         assert_eq!(shop.lock().reads, reads, "{listings} {sold}");
