@@ -221,6 +221,21 @@ fn set(node: &mut Node, command: Command) -> u64 {
     node.index
 }
 
+#[test]
+fn a_setting_for_a_former_name_goes_to_the_renamed_sku() {
+    let mut node = ledger();
+    node.apply(merge("MUG", "TANKARD", true));
+    for setting in
+        [Setting::BackorderLimit("MUG".into(), 5), Setting::Quota("MUG".into(), Size::Units(5))]
+    {
+        let name = ActionName { verb: "Changed".into(), object: "MUG".into() };
+        let request = ActionRequest::Set(name, Box::new(setting));
+        node.apply(ask(ApiRequest::Action(key(&node.index.to_string()), request)));
+        assert!(node.state.data().stock.get("MUG").is_none());
+    }
+    assert_eq!(node.state.data().stock.get("TANKARD").unwrap().margins.get().backorder, 5);
+}
+
 // A person would have to remember the earlier value, or an undo would end somebody else's pause.
 #[test]
 fn a_setting_is_restored_unless_it_was_changed_again() {

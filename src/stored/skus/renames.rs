@@ -18,6 +18,7 @@ use types::policy::Policy;
 use types::quota::QuotaEventKind;
 
 use crate::changes::actions::ActionRequest;
+use crate::changes::settings::Setting;
 use crate::changes::{ChangeRows, ChangeStep};
 use crate::collections::Visitor;
 use crate::collections::buckets::Buckets;
@@ -266,6 +267,12 @@ impl Command {
                 ApiRequest::Action(_, ActionRequest::EditSku(sku, settings)) => {
                     update(sku);
                     settings.components.iter_mut().flatten().for_each(|(part, _)| update(part));
+                }
+                ApiRequest::Action(_, ActionRequest::Set(_, setting)) => {
+                    if let Setting::BackorderLimit(sku, _) | Setting::Quota(sku, _) = &mut **setting
+                    {
+                        update(sku);
+                    }
                 }
                 ApiRequest::Movements(request)
                 | ApiRequest::Action(_, ActionRequest::Movements(request)) => {
