@@ -637,8 +637,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         page: Result<RecordsPage, ApiError>,
     ) -> Result<bool, PollPause> {
         let page = page?;
-        // A restore interrupts the ERP, so it is before the first page or has put the poll off.
-        if round.page.is_none() || round.delays > 0 {
+        // An ERP may be restored between two pages, and no call has to fail.
+        if round.page.is_none() || round.delays > 0 || !page.records.is_empty() {
             self.check_database().await?;
         }
         let (content, shipped) = (pages::content(&page), self.shipped(&page.records));

@@ -2,10 +2,11 @@
 //! the channel's status reports whatever keeps the node from reading it.
 
 use std::convert::Infallible;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use http_body_util::Empty;
+use http_body_util::{Empty, Full};
 use hyper::body::{Bytes, Incoming};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
@@ -178,6 +179,14 @@ async fn reaches(node: &Node, quantity: &str, units: i64) {
     until_true(&what, async || node.get("/v1/stock/MUG").await[quantity] == units).await;
 }
 
+/// Passes a request on to an Odoo, as a proxy does.
+pub(crate) async fn forward(odoo: SocketAddr, asked: FakeRequest) -> Response<Full<Bytes>> {
+    let headers = [("authorization", asked.header("authorization"))];
+    let (method, body) = (asked.method.as_str(), asked.body.clone());
+    let response = Http::new().request(odoo, method, &asked.target, &headers, body).await.unwrap();
+    reply_with(response.status, response.text())
+}
+
 /// An Odoo with 30 mugs and no webhooks, which a node follows through a proxy.
 struct ProxiedOdoo {
     sender: SimulatedShop,
@@ -217,12 +226,7 @@ impl ProxiedOdoo {
                 if let Some(body) = body.or(is_hidden.then_some("[]")) {
                     return reply_with(200, body);
                 }
-                let headers = [("authorization", asked.header("authorization"))];
-                let (method, body) = (asked.method.as_str(), asked.body.clone());
-                let response =
-                    Http::new().request(address, method, &asked.target, &headers, body).await;
-                let response = response.unwrap();
-                reply_with(response.status, response.text())
+                forward(address, asked).await
             }
         })
         .await;

@@ -1,11 +1,16 @@
 //! Promise: each order of a shop makes exactly one delivery in Odoo, which follows the order.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use marketplace::connect::shop_config;
+use marketplace::fake::{Fake, FakeRequest};
 use marketplace::shopify::sign::WebhookTopic;
 use marketplace::{ShopFaults, ShopKind, ShopOptions, SimulatedShop};
 use serde_json::{Value, json};
 use testkit::{Node, until_true};
 
-use crate::channels::erp::call;
+use crate::channels::erp::{call, forward};
 use crate::orders::search::run;
 use crate::support::api::{attention, await_attention};
 use crate::support::seller::{Seller, shop, shows};
@@ -208,4 +213,44 @@ async fn a_restored_odoo_is_noticed_and_resynchronised() {
     odoo.ship(lost).unwrap();
     seller.has("LOT-TEA", "on_hand", 17).await;
     agree(seller.node()).await;
+}
+
+// A proxy can switch to a restored database without a failed call. Its sale has the id of the lost one.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_between_two_pages_of_a_poll_changes_no_stock() {
+    let mut options = shop(ShopKind::Odoo, &["MUG", "LOT-TEA"]);
+    options.items.iter_mut().for_each(|item| item.units = 20);
+    let former = SimulatedShop::start(options.clone()).await.unwrap();
+    let restored = SimulatedShop::start(options).await.unwrap();
+    let addresses = [former.address(), restored.address()];
+    let [is_armed, is_switched] = [(); 2].map(|()| Arc::new(AtomicBool::new(false)));
+    let arms = Arc::clone(&is_armed);
+    let proxy = Fake::start(move |asked: FakeRequest| {
+        let lists_sales = String::from_utf8_lossy(&asked.body).contains("move_ids.write_date");
+        is_switched.fetch_or(lists_sales && is_armed.load(Ordering::SeqCst), Ordering::SeqCst);
+        forward(addresses[usize::from(is_switched.load(Ordering::SeqCst))], asked)
+    })
+    .await;
+    let config = shop_config(&former, "http://127.0.0.1:1/webhooks/")
+        .replace("push = true\n", "poll = { every = \"1s\" }\n")
+        .replace(&former.url(), &proxy.url);
+    let seller = Seller::start(vec![shop(ShopKind::Shopify, &["MUG", "LOT-TEA"])], |node| {
+        node.more.extend(["\n[[channel]]\n", &config]);
+    })
+    .await;
+    let mut listings = seller.listings();
+    listings.push(json!({ "sku": "MUG", "channel": "odoo", "id": "1" }));
+    listings.push(json!({ "sku": "LOT-TEA", "channel": "odoo", "id": "2" }));
+    seller.list(&listings).await;
+    shows(&seller.shops[0], &[("MUG", 20), ("LOT-TEA", 20)]).await;
+    let lost = former.sell_one("MUG", 5).unwrap();
+    former.ship(former.sell_one("MUG", 2).unwrap()).unwrap();
+    seller.has("MUG", "on_hand", 18).await;
+    seller.has("MUG", "committed", 5).await;
+
+    assert_eq!(restored.sell_one("LOT-TEA", 3).unwrap(), lost);
+    arms.store(true, Ordering::SeqCst);
+    seller.reports("odoo", "erp_restored").await;
+    let stock = seller.node().get("/v1/stock/LOT-TEA").await;
+    assert_eq!(stock["available"], 20, "{stock}");
 }
