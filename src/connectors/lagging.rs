@@ -117,6 +117,8 @@ struct ReplacedStock {
     doubted_until: Instant,
     /// Until when a reading may have it; `doubted_until <= deadline`.
     deadline: Instant,
+    /// A higher reading shows that the setting, if it is a raise, was applied.
+    raised_above: i64,
 }
 
 impl ReplacedStock {
@@ -125,7 +127,7 @@ impl ReplacedStock {
         let deadline = now + delay.deadline.max(delay.lag);
         // If the channel is slow to apply a large raise, the old quantity would take many units off every channel.
         let doubted_until = if raise > SMALL_RAISE_MAX { deadline } else { now + delay.lag };
-        Self { stock, doubted_until, deadline }
+        Self { stock, doubted_until, deadline, raised_above: stock.reported + raise.max(0) / 2 }
     }
 }
 
@@ -210,6 +212,7 @@ impl RecentSettings {
     pub fn correct(&self, address: &OfferAddress, read: ReadStock) -> ReadStock {
         let (mut inner, key) = (self.inner.lock(), key(address));
         let Some(setting) = inner.offers.get_mut(&key) else { return read };
+        setting.shorten_doubts(read);
         let is_doubted =
             setting.expire() && !setting.has_caught_up(read) && setting.may_be_old(read);
         setting.has_moved |=
@@ -237,6 +240,17 @@ impl RecentSetting {
     fn expire(&mut self) -> bool {
         self.replaced.retain(|old| Instant::now() < old.deadline);
         self.had(|_| true)
+    }
+
+    /// Limits the doubt about each raise that a reading shows to [`LAG`], unless the reading may be older than that raise.
+    fn shorten_doubts(&mut self, read: ReadStock) {
+        for old in &mut self.replaced {
+            if read.reported <= old.stock.reported {
+                break;
+            } else if read.reported > old.raised_above {
+                old.doubted_until = old.doubted_until.min(Instant::now() + LAG);
+            }
+        }
     }
 
     fn had(&self, is_meant: impl Fn(&ReadStock) -> bool) -> bool {
@@ -323,6 +337,28 @@ mod tests {
         recent.expect(&row(8, 20));
         let read = |read| recent.correct(&OfferAddress::default(), ReadStock::plain(read)).shown;
         assert_eq!([10, 20, 19].map(read), [8, 20, 19]);
+    }
+
+    // A reading of 11 proves the raise. If 4 stayed in doubt until the deadline, the lowering would block other channels' raises.
+    // After an earlier 11, that reading may be an old one.
+    #[tokio::test(start_paused = true)]
+    async fn a_large_raise_that_was_read_is_doubted_no_longer_than_others() {
+        for (quantities, expected) in [(&[4, 11, 10][..], 4), (&[11, 4, 11, 10], 10)] {
+            let recent = RecentSettings::new(Delay::within(5 * LAG));
+            let row = |from, quantity| QuantityRow {
+                place: OfferAddress::default(),
+                quantity,
+                from,
+                is_relative: false,
+            };
+            quantities.windows(2).for_each(|pair| recent.presume(&row(pair[0], pair[1])));
+            recent.expect(&row(10, 4));
+            let read =
+                |read| recent.correct(&OfferAddress::default(), ReadStock::plain(read)).shown;
+            assert_eq!([4, 11, 4].map(read), [10; 3]);
+            tokio::time::advance(LAG).await;
+            assert_eq!(read(4), expected, "{quantities:?}");
+        }
     }
 
     // A reading of 1 may predate both pushes. Without a limit on that doubt, the lowering would never be confirmed.
