@@ -136,7 +136,7 @@ impl Rehearsal {
                 && self.before.channels.get(*name).is_some_and(|channel| !channel.definition.shadow)
         });
         let shadowed = shadowed.map(|(name, _)| {
-            format!("{name} is only watched again, and keeps the quantities that it shows now")
+            format!("the shop {name} is only watched again, and keeps its current quantities")
         });
         Preview { sample, summary: shadowed.unwrap_or(preview.summary), ..preview }
     }
