@@ -102,6 +102,12 @@ impl Network {
         self.takers.values().map(Taker::lacking).sum()
     }
 
+    /// The units that the takers of any of these locations lack.
+    pub(super) fn lacking_at(&self, locations: &[String]) -> i128 {
+        let is_there = |key: &[Id]| locations.iter().any(|at| key.iter().any(|own| own == at));
+        self.takers.iter().filter(|(key, _)| is_there(key)).map(|(_, taker)| taker.lacking()).sum()
+    }
+
     /// The locations for which the takers that lack units compete.
     pub(super) fn scarce(&self) -> BTreeSet<Id> {
         let lacking = self.takers.iter().filter(|(_, taker)| taker.lacking() > 0);

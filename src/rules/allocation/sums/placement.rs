@@ -206,7 +206,8 @@ impl Placements {
         Some(placement)
     }
 
-    /// The highest quantity of a listing that can be shipped together with all that the others may sell.
+    /// The highest quantity of a listing that can be shipped together with all that the others may sell. Units that they
+    /// offer beyond the stock come off it, if their sale would leave a deficit at one of its locations.
     pub(crate) fn room(
         &mut self,
         data: &Data,
@@ -216,19 +217,24 @@ impl Placements {
         let parts = data.stocked_parts(sku);
         let Some(all) = self.of(data, &parts, Demand::Exposure) else { return i64::MAX };
         let claim = all.claims.get(&(sku.into(), key.clone()));
-        let mut others = Placement::default();
+        let (mut others, mut excess) = (Placement::default(), 0);
         for (part, each) in &parts {
             let mut network = all.networks.get(part).cloned().unwrap_or_default();
             for (locations, units) in claim.iter().flat_map(|claim| &claim.taken) {
                 network.release(locations, units * each.ticks());
             }
+            if !data.before_0_5() {
+                excess =
+                    excess.max((network.lacking_at(sources) + each.ticks() - 1) / each.ticks());
+            }
             others.networks.insert(part.clone(), network);
         }
-        narrow(if data.kits.components(sku).is_some() {
+        let placed = if data.kits.components(sku).is_some() {
             sources.iter().map(|location| others.tie(&parts, location, ENDLESS)).sum()
         } else {
             others.take(&parts, sources, ENDLESS / Amount::TICKS)
-        })
+        };
+        narrow((placed - excess).max(0))
     }
 
     /// The units that a listing of a kit ties up, and for which no location has all components.
