@@ -80,7 +80,7 @@ impl Engine {
                 || may_be_fed && self.is_read_too_long_ago(&id.sku, &listing);
             // A single call compares the old quantity by itself, so a guess from open orders is enough. If the guess
             // needs no push, or a push was lost, the listing is read.
-            let guess = guess_shown(&listing, stale, shows_on_hand)
+            let guess = guess_shown(&listing, stale, shows_on_hand, self.is_forced(&listing))
                 .filter(|guess| *guess != quantity || self.is_forced(&listing))
                 .filter(|_| !fed && !is_outdated && self.may_guess(shadow));
             let step = match if unread { guess } else { listing.range.shown() } {
@@ -135,7 +135,7 @@ impl Engine {
             return false;
         }
         listing.push.in_flight().is_none()
-            && listing.by_orders().is_some()
+            && listing.by_orders_after_lag().is_some()
             && !channel.definition.shadow
             && !channel.definition.shows_on_hand()
             && !self.data.is_outdated(listing)
@@ -472,12 +472,17 @@ impl Engine {
     }
 }
 
-/// The quantity that a listing shows if its channel has counted all known orders.
-fn guess_shown(listing: &Listing, change: PendingChange, shows_on_hand: bool) -> Option<i64> {
-    let by_orders = listing.by_orders()?;
+/// The quantity that a listing shows if its channel has counted all known orders. A push `is_forced` after a lagging reading.
+fn guess_shown(
+    listing: &Listing,
+    change: PendingChange,
+    shows_on_hand: bool,
+    is_forced: bool,
+) -> Option<i64> {
     if !shows_on_hand {
-        return Some(by_orders);
+        return if is_forced { listing.by_orders_after_lag() } else { listing.by_orders() };
     }
+    listing.by_orders()?;
     // A channel that shows stock on hand shows its last reading until it learns of a movement.
     let was_read = listing.range.observed().is_some_and(|(_, at)| at > change.since);
     if was_read { listing.range.shown() } else { None }

@@ -237,12 +237,20 @@ impl Listing {
     /// there are no open units, or if anything else is uncertain.
     #[must_use]
     pub fn by_orders(&self) -> Option<i64> {
+        self.by_orders_after_lag().filter(|_| self.range.unanswered.is_none())
+    }
+
+    /// The same after a lagging reading, which tells nothing new about a lost push that was read before.
+    #[must_use]
+    pub fn by_orders_after_lag(&self) -> Option<i64> {
         if self.range.may_have_drafts() {
             return None;
         }
         let lacks_count = self.discrepancy.is_uncounted()
             || matches!(self.discrepancy.count_note(), Some(CountNote::OldOrders(_)));
-        let is_uncertain = self.range.unanswered.is_some() || self.range.unsure.open() != 0;
+        let is_uncertain =
+            self.range.unanswered.is_some_and(|push| !push.is_read || push.has_feed())
+                || self.range.unsure.open() != 0;
         if self.range.open.is_empty() || lacks_count || is_uncertain {
             return None;
         }
