@@ -132,6 +132,7 @@ impl Engine {
             // often has a small surplus from its orders.
             let is_typed = self.data.edit_mode(key.channel()) == EditMode::Accept;
             if is_typed
+                && !self.is_restock_hidden(key.channel(), &listing, units)
                 && (!(0..DRIFT_MIN).contains(&units)
                     || listing.discrepancy.leeway().is_of_order(units))
             {
@@ -156,6 +157,19 @@ impl Engine {
             return self.evaluate_edit(work, id, &listing, edit);
         }
         self.record_drift_once(work, id, units);
+    }
+
+    /// Returns true if missing units belong to an order that arrived cancelled, and another sale has hidden its restock.
+    /// Where a push can overwrite a sale, the same surplus proves nothing.
+    fn is_restock_hidden(&self, channel: &str, listing: &Listing, units: i64) -> bool {
+        if self.before_0_5() {
+            return false;
+        }
+        let channel = self.data.channels.get(channel);
+        channel.is_some_and(|channel| channel.definition.capabilities().sets_atomically)
+            && units < 0
+            && listing.discrepancy.leeway().is_of_order(units)
+            && listing.has_absorbed_opposite(units)
     }
 
     /// Records a drift unless the listing has an equal one. A second writer repeats the same

@@ -289,8 +289,8 @@ fn sales_alone_change_no_stock_and_ask_nothing() {
 #[test]
 fn edits_among_sales_at_shopify() {
     assert_exact("shopify", SALES_ONLY, &[(Miss::Question, 4)]);
-    assert_exact("shopify", BUSY, &[(Miss::ReportedError, 2), (Miss::Question, 17)]);
-    assert_exact("shopify", RUSH, &[(Miss::ReportedError, 40), (Miss::Question, 57)]);
+    assert_exact("shopify", BUSY, &[(Miss::Question, 17)]);
+    assert_exact("shopify", RUSH, &[(Miss::ReportedError, 10), (Miss::Question, 57)]);
 }
 
 #[test]

@@ -38,6 +38,7 @@ impl Engine {
         if self.before_0_5() {
             return self.evaluate_by_estimate(work, id, listing, found);
         }
+        let found = self.sized_by_balance(id, listing, found);
         let edit = found.doubted(self.reason_to_ask(id, listing, found));
         self.check_size(work, id, edit);
         let is_believed = mode == EditMode::Accept && edit.marks.uncertainty.is_none();
@@ -45,6 +46,19 @@ impl Engine {
             let stands = self.keeps_number(id, listing, edit);
             self.add_edit_to_drift(work, id, edit, stands);
         }
+    }
+
+    /// Corrects the size of an edit by the listing's balance, if no push of its channel can overwrite an order.
+    fn sized_by_balance(&self, id: &ListingId, listing: &Listing, mut edit: Edit) -> Edit {
+        let channel = self.data.channels.get(id.channel());
+        if channel.is_some_and(|channel| channel.definition.capabilities().sets_atomically)
+            && !edit.is_exact
+            && let Some(masked) = listing.masked_by_balance()
+            && (edit.units + masked).signum() == edit.units.signum()
+        {
+            edit.marks.masked = masked;
+        }
+        edit
     }
 
     /// An exception, or else a sign that the listing was not quiet. Uses up the edit's twins and logged writes.

@@ -25,7 +25,7 @@ use crate::common::{self, Node, START, cases, image, policy, request};
 
 const SHOPS: [&str; 2] = ["a", "b"];
 
-/// Two `WooCommerce` shops, and their node. Actions concern the SKU `sku`.
+/// Two shops, of `WooCommerce` by default, and their node. Actions concern the SKU `sku`.
 struct Shops {
     node: Node,
     sku: String,
@@ -37,11 +37,15 @@ struct Shops {
 
 impl Shops {
     fn with(edits: EditMode, sku_count: usize, units: i64) -> Self {
+        Self::of_kind("woocommerce", edits, sku_count, units)
+    }
+
+    fn of_kind(kind: &str, edits: EditMode, sku_count: usize, units: i64) -> Self {
         let node = Node { now: START, ..Node::default() };
         let (sku, skus, stores, orders) = Default::default();
         let mut shops = Self { node, sku, skus, stores, orders };
         for name in SHOPS {
-            let definition = Definition { edits, ..Definition::new("woocommerce", "main") };
+            let definition = Definition { edits, ..Definition::new(kind, "main") };
             shops.node.apply(Command::PutChannel { name: name.into(), definition });
             shops.node.apply(Command::Claim { channel: name.into(), node: 1 });
         }
@@ -297,6 +301,27 @@ fn an_order_without_units_hides_no_edit() {
             shops.decide(true);
         }
         shops.assert(typed, &[]);
+    }
+}
+
+// An order is cancelled before its first webhook arrives, and another sale hides its restock. No Shopify push overwrites a sale,
+// so the reading's surplus accounts for the missing unit. A further unit that somebody took off still needs a decision.
+#[test]
+fn a_hidden_restock_explains_the_units_of_its_order() {
+    for (edited, questions) in [(0, 0), (-1, 1)] {
+        let mut shops = Shops::of_kind("shopify", Accept, 1, 10);
+        shops.set(0, 9 + edited);
+        shops.sync();
+        shops.node.now += 120 * SECOND_MS;
+        shops.sell(0, 1);
+        shops.stores[0].add("P-0", 1);
+        let mut facts = std::mem::take(&mut shops.orders[0]);
+        facts.push(image("late", shops.node.now, &[("1", Some("P-0"), 0)]));
+        shops.deliver(0, facts);
+        (0..15).for_each(|_| shops.rest());
+        assert_eq!((shops.available(), shops.drifts().len()), (9, questions));
+        shops.decide(false);
+        shops.assert(9, &[]);
     }
 }
 

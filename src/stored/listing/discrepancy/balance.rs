@@ -71,6 +71,25 @@ impl Listing {
         }
     }
 
+    /// Returns true if readings have absorbed exactly the opposite of these units, and no open order can change that.
+    #[must_use]
+    pub fn has_absorbed_opposite(&self, units: i64) -> bool {
+        self.range.open().is_empty()
+            && self.discrepancy.edit_balance.is_some_and(|balance| balance.units == -units)
+    }
+
+    /// The units that orders have hidden of the edit that is being evaluated, provided that no push overwrites an order.
+    /// `None` if an open order, a lost push or another edit may have a part in the balance.
+    #[must_use]
+    pub fn masked_by_balance(&self) -> Option<i64> {
+        let balance = self.discrepancy.edit_balance?;
+        let is_certain = balance.tolerance.is_empty()
+            && self.range.open().is_empty()
+            && !self.range.must_read()
+            && self.discrepancy.unexplained.edits().all(|other| other.marks.masked == 0);
+        is_certain.then_some(balance.units)
+    }
+
     /// Adds sold (below zero) or restocked units that may never show in a reading.
     pub fn tolerate(&mut self, units: i64, now: Millis) {
         self.balance_mut(now).tolerance.add(units);
