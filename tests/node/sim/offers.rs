@@ -40,14 +40,22 @@ fn lagging_readings_do_not_empty_shops() {
     assert_reached("--sales 2 --troubles scarce+lag");
 }
 
-// In these runs, an unanswered push hides a sale, a stale reading equals the last push and hides a restock, or a restock
-// makes a lowering look unapplied.
+// In these runs, an unanswered push hides a sale, a stale reading hides a restock, or a lowering looks unapplied. In the
+// last two, a restock cannot be shipped, and a sale hides one.
 #[test]
 fn rare_coincidences_do_not_hide_sales_or_restocks() {
     let unanswered = "--sales 8 --troubles faults --modes shared";
     let stale = "--sales 2 --troubles scarce+lag --modes split";
     let runs = [1010, 1040, 1041, 1_799_092_712].map(|seed| (seed, unanswered));
-    for (seed, row) in runs.into_iter().chain([(1032, stale), (5109, stale)]) {
+    let others = [
+        (1032, stale),
+        (5031, stale),
+        (5109, stale),
+        (9031, stale),
+        (5010, "--sales 1 --faults none --warehouses --preorders --modes split"),
+        (5039, "--sales 8 --troubles edits --modes shared"),
+    ];
+    for (seed, row) in runs.into_iter().chain(others) {
         let (is_reached, said) =
             sim(&format!("--offers --seed {seed} --minutes 3 --no-yardstick {row}"));
         assert!(is_reached, "{said}");
