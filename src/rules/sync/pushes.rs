@@ -79,7 +79,8 @@ impl Engine {
                 || is_outdated
                 || may_be_fed && self.is_read_too_long_ago(&id.sku, &listing);
             // A single call compares the old quantity by itself, so a guess from open orders is enough. If the guess
-            // needs no push, or a push was lost, the listing is read.
+            // needs no push, or a push was lost, the listing is read. A forced push uses any guess, also after a
+            // lost push that has been read.
             let guess = guess_shown(&listing, stale, shows_on_hand, self.is_forced(&listing))
                 .filter(|guess| *guess != quantity || self.is_forced(&listing))
                 .filter(|_| !fed && !is_outdated && self.may_guess(shadow));
