@@ -232,6 +232,8 @@ task("Ann", "add a supplier's feed", async () => {
 });
 
 task("Ann", "see the sales and the stock's value", async () => {
+  await follow("Home");
+  await sees(page, "Value at cost No costs yet");
   await node.api("POST", "/v1/imports/skus", "SKU;Cost\nMUG;1.012,50\n");
   await follow("Home");
   await sees(page, /shopify 4 .*Value at cost 7,087.50/);
