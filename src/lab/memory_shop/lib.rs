@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use state::Millis;
 use state::command::reply::PushStep;
 use state::command::{Fact, Settled};
-use state::order::{LineImage, Removal, RemovalLine};
+use state::order::{LineImage, OrderTraits, Removal, RemovalLine};
 
 /// The id of the only line of each order.
 const LINE: &str = "1";
@@ -18,6 +18,8 @@ const LINE: &str = "1";
 pub struct MemoryShop {
     /// True if the shop rejects a write that expects another quantity than it shows.
     pub compares: bool,
+    /// True if its snapshots say when an order was created.
+    pub dates_orders: bool,
     shown: BTreeMap<String, i64>,
     orders: Vec<ShopOrder>,
 }
@@ -27,6 +29,8 @@ pub struct MemoryShop {
 pub struct ShopOrder {
     /// The time of the last change, by the shop's clock.
     pub version: Millis,
+    /// The time of its creation; 0 if the shop does not report that.
+    placed: Millis,
     sku: String,
     quantity: i64,
     fulfilled: i64,
@@ -125,7 +129,9 @@ impl MemoryShop {
     /// Sells units, even more than it shows. Returns the webhook.
     pub fn sell(&mut self, sku: &str, quantity: i64, now: Millis) -> Fact {
         self.add(sku, -quantity);
-        let order = ShopOrder { version: now, sku: sku.into(), quantity, ..ShopOrder::default() };
+        let placed = if self.dates_orders { now } else { 0 };
+        let order =
+            ShopOrder { version: now, placed, sku: sku.into(), quantity, ..ShopOrder::default() };
         let webhook = snapshot(self.orders.len(), &order);
         self.orders.push(order);
         webhook
@@ -176,8 +182,9 @@ impl MemoryShop {
 }
 
 fn snapshot(id: usize, order: &ShopOrder) -> Fact {
-    let ShopOrder { version, quantity, fulfilled, returned, .. } = *order;
+    let ShopOrder { version, placed, quantity, fulfilled, returned, .. } = *order;
     let sku = Some(order.sku.clone());
     let line = LineImage { id: LINE.into(), listing: None, sku, quantity, fulfilled, returned };
-    Fact::Image { order: id.to_string(), version, whole: true, lines: vec![line], traits: None }
+    let traits = OrderTraits { placed, ..OrderTraits::default() }.boxed();
+    Fact::Image { order: id.to_string(), version, whole: true, lines: vec![line], traits }
 }

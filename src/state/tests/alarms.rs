@@ -15,6 +15,8 @@ use crate::common::told::drifts;
 use crate::common::{self, Node, START, cases, policy, request};
 
 const KINDS: [&str; 6] = ["amazon", "ebay", "generic", "shopify", "walmart", "woocommerce"];
+/// The kinds whose parsers report when an order was created.
+const DATED_KINDS: [&str; 2] = ["shopify", "woocommerce"];
 const SHOP: &str = "shop";
 const OPENING: i64 = 500;
 
@@ -79,7 +81,8 @@ impl World {
     fn new(kind: &'static str, skus: usize) -> Self {
         let node = Node { now: START, ..Node::default() };
         let (sku, webhooks, call) = Default::default();
-        let shop = MemoryShop::new(kind == "shopify");
+        let mut shop = MemoryShop::new(kind == "shopify");
+        shop.dates_orders = DATED_KINDS.contains(&kind);
         let mut world = Self { node, kind, sku, skus: Vec::new(), shop, webhooks, call };
         let definition = Definition::new(kind, "main");
         world.node.apply(Command::PutChannel { name: SHOP.into(), definition });
@@ -91,6 +94,13 @@ impl World {
             world.skus.push(sku);
         }
         world.sync();
+        world
+    }
+
+    fn accepting_edits(kind: &'static str) -> Self {
+        let mut world = Self::new(kind, 1);
+        let definition = Definition { edits: EditMode::Accept, ..Definition::new(kind, "main") };
+        world.node.apply(Command::PutChannel { name: SHOP.into(), definition });
         world
     }
 
@@ -252,14 +262,28 @@ proptest! {
         kind in proptest::sample::select(&KINDS[..]),
         events in proptest::collection::vec(event(), 0..80),
     ) {
-        let mut world = World::new(kind, 1);
-        let definition = Definition { edits: EditMode::Accept, ..Definition::new(kind, "main") };
-        world.node.apply(Command::PutChannel { name: SHOP.into(), definition });
+        let mut world = World::accepting_edits(kind);
         for event in events {
             world.happens(event);
         }
         world.rest();
         prop_assert!(world.node.state.data().changes.by_id().is_empty());
+    }
+}
+
+// The order's first snapshot is newer than the reading that found its unit missing. Only its creation time connects the two.
+#[test]
+fn a_sale_that_is_first_listed_as_shipped_is_no_edit() {
+    for kind in DATED_KINDS {
+        let mut world = World::accepting_edits(kind);
+        let sale = [Event::Reconcile, Event::Sell(1), Event::Wait(10), Event::Ship(0)];
+        for event in sale.into_iter().chain([Event::Adjust(1)]) {
+            world.happens(event);
+        }
+        world.rest();
+        world.assert_no_alarm();
+        assert_eq!(world.node.state.data().available("P-0", "main"), OPENING, "{kind}");
+        assert_eq!(world.shop.shows(&world.sku), OPENING, "{kind}");
     }
 }
 
