@@ -104,7 +104,7 @@ impl Odoo {
 fn names(settings: &MoveSettings, found: &[Location]) -> String {
     let called = |id: u64| {
         let one = found.iter().find(|one| one.id == id);
-        format!("{id} {:?}", one.map_or("", |one| one.complete_name.as_str()))
+        format!("{:?}", one.map_or("", |one| one.complete_name.as_str()))
     };
     let own = settings.locations.iter().map(|(id, name)| {
         let is_within = |one: &&Location| {
@@ -222,7 +222,7 @@ mod tests {
         assert_eq!(fake.asked().len(), before + 1, "once is enough");
         // Valid ids may still name the wrong locations: WH/Output is beside WH/Stock.
         let named = right.locations().unwrap();
-        let expected = "5 \"WH/Stock\" is main, with 1 inside, 2 \"Customers\" are customers";
+        let expected = "\"WH/Stock\" is main, with 1 inside, \"Customers\" are customers";
         assert_eq!(named, expected);
         // Goods that putaway rules send to a shelf are still in the warehouse.
         let main = Some(&"main".to_string());
