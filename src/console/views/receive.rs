@@ -21,6 +21,7 @@ pub(super) const ROUTES: &[Route] = routes![page "receive" => page, action "rece
 const DOCUMENTS_MAX: usize = 15;
 const LINES_MAX: usize = 50;
 
+/// The fields that occur once. Each line of a document repeats `sku`, `location` and `units`.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Input {
@@ -31,7 +32,6 @@ struct Input {
     version: Option<u64>,
     supplier: String,
     due: Option<String>,
-    location: Option<String>,
 }
 
 #[derive(Template)]
@@ -142,7 +142,8 @@ async fn act(visit: &Visit) -> Outcome {
 
 /// The button "All arrived" on a page that a node of release 0.4 has served.
 async fn all_arrived(visit: &Visit) -> Outcome {
-    let Input { reference, location, .. } = visit.input()?;
+    let (Input { reference, .. }, mut locations) = (visit.input()?, visit.values("location"));
+    let location = locations.pop().filter(|name| !name.is_empty());
     let call = calls::receive_incoming().query(&ArrivalQuery { reference, location });
     let Imported { change, preview, notes, .. } = visit.fetch(call).await?;
     let units = filters::counted(preview.map_or(0, |preview| preview.units_up), "unit");

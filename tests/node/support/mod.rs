@@ -2,6 +2,7 @@
 
 pub(crate) mod api;
 pub(crate) mod command;
+pub(crate) mod console;
 pub(crate) mod mugs;
 pub(crate) mod seller;
 

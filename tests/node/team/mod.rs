@@ -3,6 +3,7 @@
 mod access;
 mod documents;
 mod everyday;
+mod forms;
 mod people;
 mod settings;
 mod sign_in;
