@@ -13,10 +13,12 @@ use futures::StreamExt as _;
 use crate::filters::grouped;
 use crate::reply::{self, Outcome, Rejection, Reply};
 use crate::visit::{ApiAccess, Visit, header};
-use crate::{Console, login, views};
+use crate::{Console, form, login, views};
 
 /// Most bytes of a form.
 const FORM_BYTES_MAX: usize = 16 << 20;
+/// The same for a viewer, whose forms have no lists.
+const VIEWER_FORM_BYTES_MAX: usize = 64 << 10;
 /// How long a body may stall while it arrives.
 const STALL: Duration = Duration::from_secs(60);
 
@@ -63,7 +65,7 @@ async fn act(mut visit: Visit, view: views::View, body: Body) -> Response {
             if visit.file_name().is_some() {
                 *visit.file.lock() = Some(body);
             } else {
-                visit.form = read(body, FORM_BYTES_MAX).await?;
+                read_form(&mut visit, body).await?;
             }
             let result = visit.session.action(visit.once());
             let mut result = result.lock().await;
@@ -82,13 +84,20 @@ async fn act(mut visit: Visit, view: views::View, body: Body) -> Response {
     task.await.unwrap_or_else(|error| Rejection::internal(&error).message())
 }
 
-pub(crate) fn too_large(bytes: usize) -> Rejection {
-    let reason =
-        format!("This is more than {} kB. Split it into several files.", grouped(bytes / 1000));
-    Rejection::with(StatusCode::PAYLOAD_TOO_LARGE, reason)
+/// Adds the fields of an action's form to its visit.
+async fn read_form(visit: &mut Visit, body: Body) -> Result<(), Rejection> {
+    let is_viewer = !visit.may_move_stock() && !visit.is_admin();
+    let encoded =
+        read(body, if is_viewer { VIEWER_FORM_BYTES_MAX } else { FORM_BYTES_MAX }).await?;
+    // The threads of the runtime also serve webhooks.
+    let fields = base::task::blocking(move || form::decode(&encoded)).await;
+    visit.fields.extend(fields.map_err(|error| Rejection::internal(&error))??);
+    Ok(())
 }
 
+/// Receives an encoded form.
 pub(crate) async fn read(body: Body, bytes_max: usize) -> Result<Bytes, Rejection> {
+    let too_large = |bytes: usize| form::too_large(&format!("{} kB", grouped(bytes / 1000)));
     if usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX) > bytes_max {
         return Err(too_large(bytes_max));
     }

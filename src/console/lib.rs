@@ -7,6 +7,7 @@
 //! | --- | --- |
 //! | `views`, `templates/` | one file or folder for each page, and the table of addresses |
 //! | `visit` | one request as a view sees it: its input, and the API |
+//! | `form` | decoding the fields of a query and a form |
 //! | `reply` | the answers of a view, and the frame around a page |
 //! | `menu` | the entries of the menu, by role |
 //! | `login`, `access`, `sessions` | signing in, the check against other sites, and actions that count once |
@@ -19,6 +20,7 @@
 mod access;
 mod assets;
 mod filters;
+mod form;
 mod guide;
 mod login;
 mod menu;

@@ -18,6 +18,8 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::sync::SemaphorePermit;
 
+use crate::filters::grouped;
+use crate::form::{self, Field};
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::sessions::Session;
 use crate::{Console, HOME, access};
@@ -138,6 +140,12 @@ async fn rejection(response: Response) -> Rejection {
     rejection
 }
 
+fn file_too_large(bytes: usize) -> Rejection {
+    let reason =
+        format!("This is more than {} kB. Split it into several files.", grouped(bytes / 1000));
+    Rejection::with(StatusCode::PAYLOAD_TOO_LARGE, reason)
+}
+
 async fn bytes(response: Response) -> Result<Bytes, Rejection> {
     let read = axum::body::to_bytes(response.into_body(), usize::MAX).await;
     read.map_err(|error| Rejection::internal(&error))
@@ -160,8 +168,8 @@ pub(crate) struct Visit {
     /// The name and the scopes of the session's token.
     pub(crate) token: TokenDetails,
     pub(crate) parts: Parts,
-    /// The fields of an action's form, encoded. With a file, they are in the query.
-    pub(crate) form: Bytes,
+    /// The fields of the query, and then those of an action's form. With a file, all are in the query.
+    pub(crate) fields: Vec<Field>,
     pub(crate) file: Mutex<Option<Body>>,
     once: String,
     /// The changes that this request has asked the API for.
@@ -187,20 +195,14 @@ impl Visit {
         let once = once.filter(|once| (1..=ONCE_LEN_MAX).contains(&once.len()));
         let once = once.map_or_else(access::random, |once| Ok(once.into()))?;
         api.change_key = Some(once.clone());
-        let (form, file, changes) = (Bytes::new(), Mutex::default(), AtomicU32::default());
-        Ok(Self { console, api, session, token, parts, form, file, once, changes })
-    }
-
-    /// The fields of the query and of the form, in order.
-    pub(crate) fn fields(&self) -> Vec<(String, String)> {
-        let sources = [self.parts.uri.query().unwrap_or_default().as_bytes(), &self.form];
-        let decoded = sources.map(serde_urlencoded::from_bytes::<Vec<(String, String)>>);
-        decoded.into_iter().flatten().flatten().collect()
+        let fields = form::decode(parts.uri.query().unwrap_or_default().as_bytes())?;
+        let (file, changes) = (Mutex::default(), AtomicU32::default());
+        Ok(Self { console, api, session, token, parts, fields, file, once, changes })
     }
 
     /// All values of a field, in order.
     pub(crate) fn values(&self, name: &str) -> Vec<String> {
-        self.fields().into_iter().filter(|(key, _)| key == name).map(|(_, value)| value).collect()
+        self.fields.iter().filter(|(key, _)| key == name).map(|(_, value)| value.clone()).collect()
     }
 
     /// The rows of a form's table: the first values of these fields, the second values, and so on.
@@ -214,7 +216,7 @@ impl Visit {
 
     /// Returns true if the action is repeated with a flag: see [`repeat_url`](Self::repeat_url).
     pub(crate) fn has(&self, flag: &str) -> bool {
-        !self.values(flag).is_empty()
+        self.fields.iter().any(|(name, _)| name == flag)
     }
 
     /// A suggestion for a reference, from the browser's time.
@@ -225,22 +227,15 @@ impl Visit {
         format!("{prefix}-{}", now.strftime("%y%m%d-%H%M%S"))
     }
 
-    /// The fields as a `T`. An empty field counts as missing.
+    /// The fields as a `T`. An empty field counts as missing. `T` must leave out the fields that a form repeats: read those with
+    /// [`values`](Self::values) or [`rows`](Self::rows).
     pub(crate) fn input<T: DeserializeOwned>(&self) -> Result<T, Rejection> {
-        serde_urlencoded::from_str(&self.filled_fields()).map_err(|error| {
-            Rejection::new(format!("The form or the address is incomplete or wrong: {error}."))
-        })
-    }
-
-    fn filled_fields(&self) -> String {
-        let mut fields = self.fields();
-        fields.retain(|(_, value)| !value.is_empty());
-        serde_urlencoded::to_string(fields).unwrap_or_default()
+        form::typed(&self.fields)
     }
 
     /// The address that repeats this action, with a flag that answers its refusal.
     pub(crate) fn repeat_url(&self, flag: &str) -> String {
-        let fields = serde_urlencoded::to_string(self.fields()).unwrap_or_default();
+        let fields = serde_urlencoded::to_string(&self.fields).unwrap_or_default();
         format!("{}?{fields}&{flag}=true", self.parts.uri.path())
     }
 
@@ -263,10 +258,10 @@ impl Visit {
         let turn = self.console.files.acquire().await.ok();
         let bytes_max = FILE_BYTES_MAX.min(self.console.config.ingest.max_file.as_len());
         if usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX) > bytes_max {
-            return Err(access::too_large(bytes_max));
+            return Err(file_too_large(bytes_max));
         }
         match (self.console.spool)(Arc::clone(&self.console.config), body).await {
-            Ok(bytes) if bytes.len() > bytes_max => Err(access::too_large(bytes_max)),
+            Ok(bytes) if bytes.len() > bytes_max => Err(file_too_large(bytes_max)),
             Ok(bytes) => Ok(Some(ChosenFile { name, bytes, _turn: turn })),
             Err(response) => Err(rejection(response).await),
         }

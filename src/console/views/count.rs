@@ -42,5 +42,5 @@ async fn page(visit: &Visit) -> Outcome {
 
 /// Answers `scan.js`.
 async fn scans(visit: &Visit) -> Outcome {
-    visit.download(calls::look_up_scans().query(&visit.fields()), "scans.json").await
+    visit.download(calls::look_up_scans().query(&visit.fields), "scans.json").await
 }

@@ -86,7 +86,7 @@ impl PreviewPart<'_> {
 
     fn has_choices(&self) -> bool {
         self.visit
-            .fields()
+            .fields
             .iter()
             .any(|(name, heading)| name.starts_with("column.") && !heading.is_empty())
     }
@@ -215,7 +215,7 @@ impl ImportForm {
 
     /// The columns that the person has chosen. Goods that are only ordered have no column of arrived units.
     fn columns(&self, visit: &Visit, layout: &FileLayout) -> Option<String> {
-        let fields = visit.fields().into_iter().filter(|(_, heading)| !heading.is_empty());
+        let fields = visit.fields.iter().filter(|(_, heading)| !heading.is_empty());
         let mut chosen: Vec<String> = fields
             .filter_map(|(name, heading)| {
                 Some(format!("{}={}", name.strip_prefix("column.")?, heading.trim()))

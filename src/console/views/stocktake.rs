@@ -101,7 +101,7 @@ pub(super) async fn save(visit: &Visit) -> Outcome {
     let Input { id, list, line_times, .. } = visit.input()?;
     let dated = files::dated_lines(&list, &line_times).map(|(dated, _)| dated);
     let mut counts = NewCounts { list: dated.unwrap_or(list), ..NewCounts::default() };
-    for (name, choice) in visit.fields() {
+    for (name, choice) in &visit.fields {
         let chosen = if choice == "add" { &mut counts.add } else { &mut counts.replace };
         chosen.extend(name.strip_prefix("choice.").map(String::from));
     }

@@ -3,6 +3,7 @@
 
 mod bodies;
 mod floods;
+mod forms;
 mod guesses;
 mod peers;
 mod replays;

@@ -16,6 +16,9 @@ const OTHERS: &[(&str, &str, &str)] = &[
     ("src/api/imports/workbook.rs", "UNPACKED_MAX", "Bytes of a decompressed workbook."),
     ("src/api/http/calendar.rs", "DAYS_MAX", "Days in one request for daily figures."),
     ("src/model/page.rs", "PAGE_MAX", "Items on one page of an API response."),
+    ("src/console/access.rs", "FORM_BYTES_MAX", "Size of a form in the console."),
+    ("src/console/access.rs", "VIEWER_FORM_BYTES_MAX", "Size of a viewer's form."),
+    ("src/console/form.rs", "FORM_FIELDS_MAX", "Fields of a form in the console."),
     ("src/model/access.rs", "PASSWORD_LEN_MIN", "Minimum characters of a password."),
 ];
 

@@ -208,7 +208,7 @@ struct ChallengePart {
 
 impl ConnectForm {
     fn request(&self, visit: &Visit) -> Result<ConnectRequest, Rejection> {
-        let fields = visit.fields().into_iter().filter(|(_, value)| !value.trim().is_empty());
+        let fields = visit.fields.iter().filter(|(_, value)| !value.trim().is_empty());
         let settings = fields.filter_map(|(key, value)| {
             Some((key.strip_prefix("set.")?.into(), value.trim().into()))
         });

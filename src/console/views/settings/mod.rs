@@ -127,7 +127,7 @@ async fn save(visit: &Visit) -> Outcome {
         return Err(Rejection::new("This name is taken. Choose another."));
     }
     let mut values = SettingValues::new();
-    for (field, text) in visit.fields() {
+    for (field, text) in &visit.fields {
         let Some(key) = field.strip_prefix("set.") else { continue };
         let time =
             if SCHEDULES.contains(&key) { Time::strptime("%H:%M", text.trim()).ok() } else { None };
@@ -135,7 +135,7 @@ async fn save(visit: &Visit) -> Outcome {
             Some(time) => format!("{} {}{}", time.minute(), time.hour(), every_day(visit)),
             None if !SECRET_KEYS.contains(&key) => text.trim().into(),
             None if text.is_empty() => continue,
-            None => text,
+            None => text.clone(),
         };
         values.insert(key.into(), value);
     }
