@@ -91,7 +91,6 @@ impl ShopifyOrders {
         let (body, outcome) =
             self.send_request(START_MUTATION, &json!({ "query": BULK_QUERY })).await?;
         if let Some(reason) = outcome.denial() {
-            let reason = reason.trim_end_matches('.');
             return Err(ApiError::unauthorised(format!("{reason}. {ALLOW_BULK}")));
         }
         failed(&outcome)?;

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::ShopifySettings;
 use super::consent::REDIRECT;
-use super::orders::ShopifyOrders;
+use super::orders::{ShopifyOrders, failed};
 use crate::api::{ApiError, quoted};
 use crate::connect::{Examination, Examined, KeyNeed, KindGuide, PromptedKey};
 use crate::settings::CallLimits;
@@ -21,6 +21,8 @@ pub(crate) const GUIDE: KindGuide = KindGuide {
         "In the Dev Dashboard (dev.shopify.com) of the store's organisation, create an app.",
         "Give its version the scopes read_orders, read_products, read_inventory, write_inventory, read_locations, \
          read_fulfillments, read_merchant_managed_fulfillment_orders and read_third_party_fulfillment_orders.",
+        "Under Settings, Access requests, enable protected customer data. Without it, the app can read no orders. Level 1 is \
+         enough: select no customer fields.",
         "Release the version, and install the app in the store.",
         "Copy the client id and the client secret from the app's Settings.",
         "For an app of another organisation, such as an agency's: choose custom distribution to this store, and add a redirect URL \
@@ -70,6 +72,10 @@ const CREDENTIALS: &str = "Check the store's address and the credentials, and th
 /// The advice for a 403. Source: shopify.dev, "Restrict API access with an IP allowlist".
 pub(super) const ALLOWLIST: &str = "Check that the app's IP allowlist, under Settings in the Dev Dashboard, has the public \
     address of each server, and that the app is installed";
+/// The advice if orders are denied despite their scope. Source: shopify.dev, changelog of 10 December 2026, "New custom apps must
+/// enable access to protected customer data".
+pub(super) const CUSTOMER_DATA: &str = "Enable protected customer data (level 1) for the app, under Settings, Access requests in \
+    the Dev Dashboard";
 /// The scopes without which the channel cannot work, each with its use.
 pub(super) const NEEDED: [(&str, &str); 4] = [
     ("read_orders", "orders cannot be read"),
@@ -148,6 +154,14 @@ pub(super) fn advice(error: &ApiError) -> Option<&'static str> {
         .then_some(ALLOWLIST)
 }
 
+/// Returns true if a refusal is about protected customer data. Only Shopify's words tell: a denied object has the error code of a
+/// missing scope, and a denied subscription has no code.
+pub(super) fn is_about_customer_data(refusal: &str) -> bool {
+    ["app is not approved to", "protected customer data"]
+        .iter()
+        .any(|words| refusal.contains(words))
+}
+
 /// The cure for a missing scope.
 pub(super) fn grant(scope: &str) -> String {
     format!("Add the scope {scope} to the app, release it, and approve it in the store")
@@ -200,13 +214,9 @@ pub(crate) async fn examine(request: Examined<'_>) -> Examination {
         exam.warn(format!("the app lacks {scope}: {effect}"), grant(scope));
     }
     if app.has("read_orders")
-        && let Err(error) = store.json_response(ORDER, &json!({})).await
+        && let Err(error) = read_any_order(&store).await
     {
-        exam.failed(
-            "reading orders",
-            &error,
-            "Request access to protected customer data for the app",
-        );
+        exam.failed("reading orders", &error, advice(&error).unwrap_or(CUSTOMER_DATA));
     }
     let given = request.settings.get("api.location_id");
     let given = given.map(|id| format!("{LOCATION}{}", id.trim_start_matches(LOCATION)));
@@ -225,6 +235,15 @@ pub(crate) async fn examine(request: Examined<'_>) -> Examination {
     exam.check_webhook_url(&channel);
     find_secret(&mut exam, request);
     exam
+}
+
+/// Checks that an app with the scope for orders may read them. A denial has only Shopify's words, since no scope can fix it.
+async fn read_any_order(store: &ShopifyOrders) -> Result<(), ApiError> {
+    let (_, response) = store.send_request(ORDER, &json!({})).await?;
+    match response.denial() {
+        Some(reason) => Err(ApiError::unauthorised(reason.into())),
+        None => failed(&response),
+    }
 }
 
 /// The address of a store's API, from its name, its domain, or the address of a page of its admin.

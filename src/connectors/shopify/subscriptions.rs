@@ -6,7 +6,7 @@
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::connect::{Installation, Nodes, ROUTING, grant};
+use super::connect::{CUSTOMER_DATA, Installation, Nodes, ROUTING, grant, is_about_customer_data};
 use super::orders::ShopifyOrders;
 use crate::api::{ApiError, quoted};
 use crate::connect::{Subscribing, Subscriptions};
@@ -114,9 +114,13 @@ impl ShopifyOrders {
                     json!({ "topic": name, "input": { "uri": address, "format": "JSON" } });
                 // The other topics of this scope would be refused for the same reason.
                 if let Some(reason) = self.mutate(CREATE, &variables).await? {
-                    missing.push(format!(
-                        "Shopify refuses {topic}: {reason}. Check webhook_url and the app's scopes"
-                    ));
+                    let advice = if is_about_customer_data(&reason) {
+                        CUSTOMER_DATA
+                    } else {
+                        "Check webhook_url and the app's scopes"
+                    };
+                    let reason = reason.trim_end_matches('.');
+                    missing.push(format!("Shopify refuses {topic}: {reason}. {advice}"));
                     break;
                 }
                 all.made.push((*topic).into());

@@ -5,6 +5,7 @@ mod backorders;
 mod catalogue;
 mod checkout;
 pub(crate) mod connect;
+mod customer_data;
 mod dialects;
 mod drifts;
 pub(crate) mod erp;

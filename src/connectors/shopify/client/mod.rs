@@ -22,7 +22,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::ShopifySettings;
-use super::connect::ALLOWLIST;
+use super::connect::{ALLOWLIST, CUSTOMER_DATA, is_about_customer_data};
 use super::store::ShopifyStore;
 use crate::api::HttpResponse;
 use crate::api::budget::QuotaUsage;
@@ -290,11 +290,11 @@ impl GraphQl {
         self.errors.first().map(|error| top_error(error, cost))
     }
 
-    /// Shopify's own words, if it denied access.
+    /// Shopify's own words without their full stop, if it denied access.
     pub(super) fn denial(&self) -> Option<&str> {
         let error = self.errors.first()?;
         let code = error.extensions.as_ref()?.code.as_deref()?;
-        (code == "ACCESS_DENIED").then_some(error.message.as_str())
+        (code == "ACCESS_DENIED").then(|| error.message.trim_end_matches('.'))
     }
 
     /// Returns true if the query was refused because of its cost.
@@ -328,7 +328,10 @@ fn top_error(error: &TopError, cost: Option<&Cost>) -> PushError {
                 wait(cost, requested.unwrap_or(MUTATION_COST)).max(Duration::from_millis(100));
             PushError::Limited { wait_ms: u64::try_from(wait.as_millis()).unwrap_or(1000) }
         }
-        Some("ACCESS_DENIED") => PushError::Unauthorised(format!("{}. {GRANT}", error.message)),
+        Some("ACCESS_DENIED") => {
+            let advice = if is_about_customer_data(&error.message) { CUSTOMER_DATA } else { GRANT };
+            PushError::Unauthorised(format!("{}. {advice}", error.message.trim_end_matches('.')))
+        }
         Some("SHOP_INACTIVE") => PushError::Unauthorised(error.message.clone()),
         Some(TOO_DEAR) => PushError::Suspect(format!("{TOO_DEAR}: {}", error.message)),
         // Most often a listing has an invalid id.

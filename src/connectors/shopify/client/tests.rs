@@ -133,3 +133,23 @@ async fn a_missing_right_is_named() {
     };
     assert!(reason.contains("`read_products`") && reason.contains("install it again"), "{reason}");
 }
+
+/// Polls and lookups of orders meet this denial. It has the code of a missing scope, but no scope fixes it.
+#[test]
+fn denied_customer_data_names_its_setting() {
+    for object in ["Order", "FulfillmentOrder"] {
+        let message = format!("This app is not approved to access the {object} object.");
+        let error = json!({ "message": message, "extensions": { "code": "ACCESS_DENIED" } });
+        let response: GraphQl = serde_json::from_value(json!({ "errors": [error] })).unwrap();
+        let Some(PushError::Unauthorised(reason)) = response.error() else {
+            panic!("{:?}", response.error())
+        };
+        assert_eq!(reason, format!("{message} {CUSTOMER_DATA}"));
+    }
+}
+
+#[test]
+fn the_steps_for_a_new_app_enable_customer_data() {
+    let steps = crate::shopify::connect::GUIDE.steps.join(" ");
+    assert!(steps.contains("Access requests, enable protected customer data"), "{steps}");
+}
