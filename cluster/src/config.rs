@@ -162,9 +162,7 @@ impl ClusterConfig {
             // A member that lost its disk receives the log again. With `false`, it would stop the leader, and then
             // the next one.
             allow_log_reversion: Some(true),
-            // A leader replicates entries while its own disk still flushes them. If it is killed, it may lose entries
-            // that others already have. If it then led on in the same term, it would write other entries in their
-            // places.
+            // A restarted leader would campaign at once and without a pre-vote, which can depose its successor.
             enable_leader_restore: Some(false),
             ..openraft::Config::default()
         };

@@ -1,7 +1,7 @@
 //! The structs in which Raft's own data is written to disk and sent to peers.
 //!
-//! They are defined here, so that neither a running cluster's files nor a rolling upgrade depend on how a release of
-//! openraft lays out its structs. A new field or variant needs a mark of its format: see [`formats`].
+//! They are defined here, so that a cluster's files do not depend on how a release of openraft lays out its structs.
+//! A new field or variant needs a mark of its format: see [`formats`].
 
 use std::collections::{BTreeMap, BTreeSet};
 

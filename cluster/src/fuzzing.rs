@@ -12,7 +12,7 @@ use crate::form::{LogEntryForm, LogId, MembersAt, MembersForm, PayloadForm, Vote
 use crate::log::decode_entry;
 use crate::machine::files::{BACKUP, SnapshotHeader};
 use crate::transport::message::{
-    Append, Appended, Ballot, CallResponse, Hello, Install, Lead, LeaderRejection, Led,
+    Append, Appended, Ballot, CallResponse, Hello, Hint, Install, Lead, LeaderRejection, Led,
     MemberChange, PROTOCOL, PeerCall, PeerReply, PeerRequest, Purpose, SnapshotChunk, Welcome,
 };
 use crate::transport::snapshot;
@@ -141,7 +141,7 @@ pub fn frames() -> Vec<Vec<u8>> {
         let entries = entries(id).into();
         Append { vote, previous: Some(LogId { term: 3, index: 8 }), entries, committed: Some(id) }
     };
-    let ballot = Ballot { vote, last: Some(id), transfer: true };
+    let ballot = Ballot { vote, last: Some(id), transfer_from: Some(vote) };
     let propose = Lead::Propose { command: b"command".to_vec().into(), timeout_ms: 1_000 };
     let change = |change| Lead::Change { change, timeout_ms: 1_000 };
     let requests = [
@@ -161,7 +161,7 @@ pub fn frames() -> Vec<Vec<u8>> {
     let replies = [
         PeerReply::Pong { at_ms: 1_795_186_800_000 },
         PeerReply::Voted { vote, granted: true, last: Some(id) },
-        PeerReply::Appended(Appended::Conflict(id)),
+        PeerReply::Appended(Appended::Conflict { at: id, hint: Some(Hint(vec![id])) }),
         PeerReply::TakesOver(Err("no".into())),
         PeerReply::Led(Ok(led)),
         PeerReply::Led(Err(LeaderRejection::Unknown("lost".into()))),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, LinearizableReadError, RaftError};
-use openraft::raft::WriteResult;
+use openraft::raft::{WriteOption, WriteResult};
 use openraft::{ChangeMembers, ReadPolicy, ServerState};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout_at};
@@ -363,7 +363,7 @@ impl Proposer {
             commands.push(StampedCommand { at_ms, bytes: command });
             waiting.push((done, room));
         }
-        match self.core.client_write_many(commands).await {
+        match self.core.client_write_many(commands, WriteOption::default()).await {
             Ok(mut results) => drop(tokio::spawn(async move {
                 for (done, _room) in waiting {
                     let response = match results.next().await {

@@ -74,8 +74,8 @@
 //! the data beside the state. With a single form, either every snapshot would copy that data, or a transfer would
 //! lack it.
 //!
-//! *Why separate structs for disk and peers?* openraft is an alpha release, and its types change. A running cluster
-//! must not notice that.
+//! *Why separate structs for disk and peers?* openraft's types change between its releases. Stored data must outlive
+//! that, and a peer's message must be checked before openraft sees it.
 //!
 //! *Why a connection for each purpose?* A heartbeat must be answered before the next one is due. Behind a megabyte of
 //! entries it would be late, and a busy leader would be deposed.

@@ -202,6 +202,9 @@ impl Raft {
             Err(RaftError::APIError(InitializeError::NotInMembers(_))) => {
                 Err(InitError::Members("this node is not among them".to_owned()))
             }
+            Err(RaftError::APIError(InitializeError::InvalidMembership(error))) => {
+                Err(InitError::Members(error.to_string()))
+            }
             Err(RaftError::Fatal(error)) => Err(InitError::Stopped(error.to_string())),
         }
     }
@@ -265,7 +268,6 @@ impl Raft {
     }
 
     /// Gives bytes that must never be in the log to each other member, and returns the bytes of those that answer, by id.
-    /// Call it only once all members know format 3.
     pub async fn exchange_keys(&self, own: Vec<u8>) -> Vec<(u64, Vec<u8>)> {
         let (status, own) = (self.status(), Blob::from(own));
         let query = async |member: &Member| {
@@ -314,8 +316,7 @@ impl Raft {
         self.change(MemberChange::AddLearner(member)).await
     }
 
-    /// Replaces the addresses and the region of a member, which must answer at its new peer address. Call it only once all
-    /// members know format 4.
+    /// Replaces the addresses and the region of a member, which must answer at its new peer address.
     pub async fn update(&self, member: Member) -> Result<(), ChangeError> {
         self.change(MemberChange::Update(member)).await
     }

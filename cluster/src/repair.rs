@@ -71,7 +71,7 @@ impl Repairs {
         }
     }
 
-    /// Fetches the bytes of a member's [`export_beside`](crate::SnapshotTransfer::export_beside). Releases before 0.4 refuse that.
+    /// Fetches the bytes of a member's [`export_beside`](crate::SnapshotTransfer::export_beside).
     pub async fn fetch(&self, from: &Member, through: u64) -> io::Result<Box<dyn Read + Send>> {
         let mut wire = self.dialer.dial(from.id, &from.peer, Purpose::Repair).await?;
         wire::send(&mut wire, &through).await?;

@@ -91,7 +91,8 @@ impl Founder<'_> {
         };
         let unknown = |error: &dyn std::fmt::Display| ChangeError::Unknown(error.to_string());
         let request = append.into_raft().map_err(|error| unknown(&error))?;
-        self.core.append_entries(request).await.map_err(|error| unknown(&error))?;
+        let appended = self.core.append_entries(request).await.map_err(|error| unknown(&error))?;
+        appended.map_err(|error| unknown(&error))?;
         let leads = wait_for(&mut metrics, |now| {
             now.state == ServerState::Leader && now.current_term > term
         });

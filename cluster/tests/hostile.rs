@@ -306,8 +306,14 @@ async fn what_is_not_a_peers_to_ask_is_not_done() {
         assert_eq!(response[..4], [codec::FORMAT, 1, 4, 1], "{response:?}");
         let mut stranger = attacked.connect(node, CONTROL).await;
         let big = u64::MAX;
-        stranger.send(&(1_u64, 1_u32, (big, WHO, false), None::<LogId>, false)).await.unwrap();
-        stranger.send(&(2_u64, 2_u32, (LATE, 1_u64, false), None::<LogId>, false)).await.unwrap();
+        stranger
+            .send(&(1_u64, 1_u32, (big, WHO, false), None::<LogId>, None::<Vote>))
+            .await
+            .unwrap();
+        stranger
+            .send(&(2_u64, 2_u32, (LATE, 1_u64, false), None::<LogId>, None::<Vote>))
+            .await
+            .unwrap();
         stranger.send(&(3_u64, 4_u32, (LATE, 1, true), WHO, None::<LogId>)).await.unwrap();
         stranger.send(&(4_u64, 4_u32, (big, WHO, true), WHO, None::<LogId>)).await.unwrap();
         // A request to the leader, on a connection for another purpose.
@@ -341,7 +347,7 @@ fn lies() -> [(&'static str, Answer); 5] {
             }
         }),
         ("it misses what was never sent", |purpose, frame| {
-            let conflict = (1_u32, (7_u64, 7_u64));
+            let conflict = (1_u32, (7_u64, 7_u64), None::<Vec<LogId>>);
             if purpose == 1 {
                 framed(&codec::encode(&conflict))
             } else {

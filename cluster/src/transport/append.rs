@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures::stream::{SplitSink, SplitStream};
 use futures::{SinkExt, Stream, StreamExt, stream};
 use openraft::errors::{NetworkError, RPCError};
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendResult};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -18,7 +18,7 @@ use crate::form::LogId;
 use crate::types::TypeConfig;
 
 type Sink = SplitSink<Wire, Bytes>;
-type AppendResult = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
+type Response = Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
 /// One stream of entries over a connection. The connection is returned for reuse if the stream ends with no request
 /// in flight.
@@ -47,7 +47,7 @@ pub(crate) fn run<S>(
     input: S,
     window: usize,
     stall: Duration,
-) -> impl Stream<Item = AppendResult> + Send + '_
+) -> impl Stream<Item = Response> + Send + '_
 where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
 {
@@ -98,7 +98,7 @@ where
 
 impl AppendSession<'_> {
     /// The next answer, or `None` if all requests are answered and no more will follow.
-    async fn next(&mut self) -> io::Result<Option<StreamAppendResult<TypeConfig>>> {
+    async fn next(&mut self) -> io::Result<Option<AppendResult<TypeConfig>>> {
         let Some(sent) = self.sent.recv().await else { return Ok(None) };
         let frame = tokio::time::timeout(self.stall, self.responses.next()).await;
         let frame = frame.map_err(|_| io::Error::new(io::ErrorKind::TimedOut, "no answer"))?;

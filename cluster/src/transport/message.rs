@@ -1,14 +1,12 @@
-//! The messages between peers. A new field or variant needs a mark of its format ([`formats`]), and is sent only once
-//! all members know it.
-//!
-//! Protocol 2 has the same messages as protocol 1. But its nodes apply log entries by other rules than those of
-//! release 0.1, so nodes of the two protocols refuse each other.
+//! The messages between peers. Nodes of different releases refuse each other, so a release may change them. Only the
+//! greeting keeps its layout: [`Hello`], [`Purpose`] and [`Welcome`].
 
 use std::fmt;
+use std::marker::PhantomData;
 
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, StreamAppendResult,
-    TransferLeaderRequest, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, ConflictHint, TransferLeaderRequest,
+    VoteRequest, VoteResponse,
 };
 use serde::de::{self, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -21,6 +19,9 @@ use crate::types::{Blob, Member, TypeConfig};
 /// The version of everything in this file.
 pub(crate) const PROTOCOL: u32 = 2;
 
+/// The most entries that a [`Hint`] may name. openraft names up to 8.
+const HINT_IDS_MAX: u64 = 64;
+
 /// The purpose of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Purpose {
@@ -32,7 +33,7 @@ pub(crate) enum Purpose {
     Snapshot,
     /// Calls that only the leader can answer.
     Forward,
-    /// The data beside the state, for a peer whose own is damaged. It has no mark, because a greeting always has format 1.
+    /// The data beside the state, for a peer whose own is damaged.
     Repair,
 }
 
@@ -57,25 +58,26 @@ pub(crate) enum Welcome {
 pub(crate) struct Append {
     pub(crate) vote: Vote,
     pub(crate) previous: Option<LogId>,
-    #[serde(deserialize_with = "few")]
+    #[serde(deserialize_with = "few::<_, _, ENTRIES_MAX>")]
     pub(crate) entries: Vec<LogEntryForm>,
     pub(crate) committed: Option<LogId>,
 }
 
-/// Reads at most as many entries as a leader sends at once. Without this limit a frame could hold millions of empty
-/// entries.
-fn few<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<LogEntryForm>, D::Error> {
-    struct Few;
-    impl<'de> Visitor<'de> for Few {
-        type Value = Vec<LogEntryForm>;
+/// Reads at most `MAX` items. Without a limit, a frame could hold millions of empty ones.
+fn few<'de, D: Deserializer<'de>, T: Deserialize<'de>, const MAX: u64>(
+    from: D,
+) -> Result<Vec<T>, D::Error> {
+    struct Few<T, const MAX: u64>(PhantomData<T>);
+    impl<'de, T: Deserialize<'de>, const MAX: u64> Visitor<'de> for Few<T, MAX> {
+        type Value = Vec<T>;
         fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            write!(f, "up to {ENTRIES_MAX} entries")
+            write!(f, "up to {MAX} entries")
         }
-        fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Vec<LogEntryForm>, A::Error> {
+        fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Vec<T>, A::Error> {
             let mut entries = Vec::new();
-            for index in 0..=ENTRIES_MAX {
+            for index in 0..=MAX {
                 match items.next_element()? {
-                    Some(entry) if index < ENTRIES_MAX => entries.push(entry),
+                    Some(entry) if index < MAX => entries.push(entry),
                     Some(_) => break,
                     None => return Ok(entries),
                 }
@@ -83,15 +85,28 @@ fn few<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<LogEntryForm>, D::Error
             Err(de::Error::invalid_length(entries.len(), &self))
         }
     }
-    from.deserialize_seq(Few)
+    from.deserialize_seq(Few::<T, MAX>(PhantomData))
 }
 
 /// A follower's answer to [`Append`].
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Appended {
     Matched(Option<LogId>),
-    Conflict(LogId),
+    Conflict { at: LogId, hint: Option<Hint> },
     HigherVote(Vote),
+}
+
+/// Some entries of a follower's log, which end with its last. They shorten the leader's search for the common part.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Hint(
+    #[serde(deserialize_with = "few::<_, _, HINT_IDS_MAX>")] pub(crate) Vec<LogId>,
+);
+
+impl Hint {
+    fn is_possible(&self) -> bool {
+        self.0.iter().all(|id| id.is_possible())
+            && self.0.is_sorted_by(|a, b| a.index < b.index && a.term <= b.term)
+    }
 }
 
 /// A call on a control or forward connection. Answers carry the call's id and may arrive in any order.
@@ -111,14 +126,16 @@ pub(crate) struct CallResponse {
 pub(crate) struct Ballot {
     pub(crate) vote: Vote,
     pub(crate) last: Option<LogId>,
-    pub(crate) transfer: bool,
+    /// The vote of the leader that has asked the candidate to take over.
+    pub(crate) transfer_from: Option<Vote>,
 }
 
 impl Ballot {
     /// Returns true if node `from` can have sent this ballot for itself.
     pub(crate) fn is_of(&self, from: u64) -> bool {
         let last = self.last.is_none_or(LogId::is_possible);
-        self.vote.node == from && self.vote.is_possible() && last
+        let transfer = self.transfer_from.is_none_or(Vote::is_possible);
+        self.vote.node == from && self.vote.is_possible() && last && transfer
     }
 }
 
@@ -137,7 +154,6 @@ pub(crate) enum PeerRequest {
     /// Asks whether the calling node belongs to the newest membership.
     Membership,
     /// The caller's keys, in exchange for the peer's.
-    #[serde(rename = "since 3: Keys")]
     Keys(Blob),
 }
 
@@ -156,7 +172,6 @@ pub(crate) enum MemberChange {
     Demote(u64),
     Remove(u64),
     Transfer(u64),
-    #[serde(rename = "since 4: Update")]
     Update(Member),
 }
 
@@ -183,7 +198,6 @@ pub(crate) enum PeerReply {
         leader: Option<Member>,
     },
     /// The peer's keys. It has kept the caller's.
-    #[serde(rename = "since 3: Keys")]
     Keys(Blob),
 }
 
@@ -279,43 +293,42 @@ impl Append {
 }
 
 impl Appended {
-    /// Returns true if this can be the answer to a request with entries from `previous` to `last`. A follower cannot
-    /// match more than it was sent, and reports a conflict only at `previous`.
+    /// Returns true if this can be the answer to a request with entries from `previous` to `last`. A follower accepts
+    /// all entries or none, and reports a conflict only at `previous`.
     pub(crate) fn is_response_to(&self, previous: Option<LogId>, last: Option<LogId>) -> bool {
         match self {
-            Self::Matched(matched) => *matched <= last,
-            Self::Conflict(at) => Some(*at) == previous,
+            Self::Matched(matched) => *matched == last,
+            Self::Conflict { at, hint } => {
+                Some(*at) == previous && hint.as_ref().is_none_or(Hint::is_possible)
+            }
             Self::HigherVote(vote) => vote.is_possible(),
         }
     }
 }
 
-impl From<StreamAppendResult<TypeConfig>> for Appended {
-    fn from(result: StreamAppendResult<TypeConfig>) -> Self {
+impl From<AppendResult<TypeConfig>> for Appended {
+    fn from(result: AppendResult<TypeConfig>) -> Self {
         match result {
             Ok(matched) => Self::Matched(matched.map(Into::into)),
-            Err(StreamAppendError::Conflict(at)) => Self::Conflict(at.into()),
-            Err(StreamAppendError::HigherVote(vote)) => Self::HigherVote(vote.into()),
+            Err(AppendError::Conflict { log_id, hint }) => Self::Conflict {
+                at: log_id.into(),
+                hint: hint.map(|hint| Hint(hint.log_ids.into_iter().map(Into::into).collect())),
+            },
+            Err(AppendError::HigherVote(vote)) => Self::HigherVote(vote.into()),
         }
     }
 }
 
-impl From<Appended> for StreamAppendResult<TypeConfig> {
+impl From<Appended> for AppendResult<TypeConfig> {
     fn from(appended: Appended) -> Self {
         match appended {
             Appended::Matched(matched) => Ok(matched.map(Into::into)),
-            Appended::Conflict(at) => Err(StreamAppendError::Conflict(at.into())),
-            Appended::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote.into())),
-        }
-    }
-}
-
-impl From<Appended> for AppendEntriesResponse<TypeConfig> {
-    fn from(appended: Appended) -> Self {
-        match appended {
-            Appended::Matched(matched) => Self::PartialSuccess(matched.map(Into::into)),
-            Appended::Conflict(_) => Self::Conflict,
-            Appended::HigherVote(vote) => Self::HigherVote(vote.into()),
+            Appended::Conflict { at, hint } => Err(AppendError::Conflict {
+                log_id: at.into(),
+                hint: hint
+                    .map(|Hint(ids)| ConflictHint::new(ids.into_iter().map(Into::into).collect())),
+            }),
+            Appended::HigherVote(vote) => Err(AppendError::HigherVote(vote.into())),
         }
     }
 }
@@ -325,16 +338,18 @@ impl From<VoteRequest<TypeConfig>> for Ballot {
         Self {
             vote: request.vote.into(),
             last: request.last_log_id.map(Into::into),
-            transfer: request.leadership_transfer,
+            transfer_from: request.leadership_transfer_from.map(Into::into),
         }
     }
 }
 
 impl From<Ballot> for VoteRequest<TypeConfig> {
     fn from(ballot: Ballot) -> Self {
-        let mut request = Self::new(ballot.vote.into(), ballot.last.map(Into::into));
-        request.leadership_transfer = ballot.transfer;
-        request
+        Self {
+            vote: ballot.vote.into(),
+            last_log_id: ballot.last.map(Into::into),
+            leadership_transfer_from: ballot.transfer_from.map(Into::into),
+        }
     }
 }
 
@@ -361,40 +376,41 @@ impl From<TransferLeaderRequest<TypeConfig>> for PeerRequest {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::codec::encode;
-    use crate::form::PayloadForm;
+    use crate::codec::{decode, encode};
 
-    // Nodes of several releases may talk to each other, so a changed message needs a new protocol.
+    // A node of another release must be able to read why it is refused.
     #[test]
-    fn golden_bytes_between_peers_do_not_change() {
+    fn the_greeting_keeps_its_layout() {
         let hello = Hello { protocol: PROTOCOL, from: 2, to: 3, purpose: Purpose::Forward };
         assert_eq!(encode(&hello), [2, 2, 2, 3, 3]);
         assert_eq!(encode(&Welcome::No("x".to_owned())), [2, 1, 1, b'x']);
+    }
 
-        let vote = Vote { term: 4, node: 2, committed: true };
-        let id = LogId { term: 4, index: 9 };
-        let payload = PayloadForm::Command { at_ms: 5, bytes: b"c".to_vec().into() };
-        let entries = vec![LogEntryForm { id, payload }];
-        let append = Append { vote, previous: None, entries, committed: Some(id) };
-        assert_eq!(encode(&append), [2, 4, 2, 1, 0, 1, 4, 9, 1, 5, 1, b'c', 1, 4, 9]);
-        assert_eq!(encode(&Appended::Conflict(id)), [2, 1, 4, 9]);
+    // Without the leader's vote, voters refuse its heir until their leases end. Without the hint, a leader needs many
+    // round trips to find where a follower's log ends.
+    #[test]
+    fn a_handover_and_a_hint_reach_the_peer() {
+        let leader = Vote { term: 4, node: 2, committed: true };
+        let id = |index| LogId { term: 4, index }.into();
+        let request = VoteRequest::<TypeConfig> {
+            vote: Vote { term: 5, node: 3, committed: false }.into(),
+            last_log_id: Some(id(9)),
+            leadership_transfer_from: Some(leader.into()),
+        };
+        let ballot: Ballot = decode(&encode(&Ballot::from(request.clone()))).unwrap();
+        assert_eq!(VoteRequest::from(ballot), request);
 
-        let ballot = Ballot { vote, last: Some(id), transfer: false };
+        let conflict =
+            |ids| Err(AppendError::Conflict { log_id: id(99), hint: Some(ConflictHint::new(ids)) });
+        let received = |ids| decode::<Appended>(&encode(&Appended::from(conflict(ids))));
         assert_eq!(
-            encode(&PeerCall { id: 7, request: PeerRequest::PreVote(ballot) }),
-            [2, 7, 2, 4, 2, 1, 1, 4, 9, 0]
+            AppendResult::from(received(vec![id(3), id(7)]).unwrap()),
+            conflict(vec![id(3), id(7)])
         );
-        let lead = Lead::Propose { command: b"c".to_vec().into(), timeout_ms: 8 };
-        assert_eq!(
-            encode(&PeerCall { id: 7, request: PeerRequest::Lead(lead) }),
-            [2, 7, 5, 0, 1, b'c', 8]
-        );
-        let reply = PeerReply::Led(Err(LeaderRejection::Unknown(String::new())));
-        assert_eq!(encode(&CallResponse { id: 7, reply }), [2, 7, 4, 1, 3, 0]);
-        assert_eq!(encode(&PeerCall { id: 7, request: PeerRequest::Membership }), [2, 7, 6]);
-        let reply = PeerReply::Membership { committed: Some(id), yours: true, leader: None };
-        assert_eq!(encode(&CallResponse { id: 7, reply }), [2, 7, 6, 1, 4, 9, 1, 0]);
-        assert_eq!(encode(&SnapshotChunk::End { bytes: 1, crc: 2 }), [2, 2, 1, 2]);
-        assert_eq!(encode(&Install::Done { vote }), [2, 1, 4, 2, 1]);
+        let previous = Some(LogId { term: 4, index: 99 });
+        assert!(received(vec![id(3), id(7)]).unwrap().is_response_to(previous, previous));
+        assert!(!received(vec![id(7), id(3)]).unwrap().is_response_to(previous, previous));
+        assert!(!received(vec![id(u64::MAX)]).unwrap().is_response_to(previous, previous));
+        assert!(received((0..=HINT_IDS_MAX).map(id).collect()).is_err());
     }
 }

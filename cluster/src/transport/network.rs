@@ -1,5 +1,6 @@
 //! Implements openraft's network.
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,8 +13,8 @@ use openraft::errors::{
 };
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes};
 use parking_lot::Mutex;
@@ -124,13 +125,15 @@ impl Network {
     }
 
     async fn dial(&self, purpose: Purpose) -> Result<Wire, Unreachable<TypeConfig>> {
-        let dialer = &self.factory.peers.dialer;
-        let dialled = dialer.dial(self.peer.id, &self.current_peer().address, purpose).await;
+        let (Peers { dialer, stop, .. }, peer) = (&*self.factory.peers, self.current_peer());
+        let dialled = stop.run_until_cancelled(dialer.dial(peer.id, &peer.address, purpose)).await;
+        let dialled = dialled.unwrap_or_else(|| Err(io::Error::other("this node is stopping")));
         dialled.map_err(|error| Unreachable::new(&error))
     }
 
     async fn voted(
         &self,
+        action: RPCTypes,
         queue_request: fn(Ballot) -> PeerRequest,
         request: VoteRequest<TypeConfig>,
         option: &RPCOption,
@@ -140,7 +143,7 @@ impl Network {
             let reason = "this node's disk is new, and it does not have all that is agreed on yet";
             return Err(RPCError::Network(NetworkError::from_string(reason)));
         }
-        match self.call(RPCTypes::Vote, queue_request(ballot), option).await? {
+        match self.call(action, queue_request(ballot), option).await? {
             PeerReply::Voted { vote, granted, last } if vote.is_possible() => {
                 Ok(VoteResponse::new(Vote::from(vote), last.map(Into::into), granted))
             }
@@ -156,7 +159,7 @@ impl RaftNetworkV2<TypeConfig> for Network {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, Rpc> {
+    ) -> Result<AppendResult<TypeConfig>, Rpc> {
         let append = Append::from(request);
         let (previous, last) = (append.previous, append.last());
         match self.call(RPCTypes::AppendEntries, PeerRequest::Heartbeat(append), &option).await? {
@@ -171,7 +174,7 @@ impl RaftNetworkV2<TypeConfig> for Network {
         &mut self,
         input: S,
         option: RPCOption,
-    ) -> BoxFuture<'_, Result<BoxStream<'_, Result<StreamAppendResult<TypeConfig>, Rpc>>, Rpc>>
+    ) -> BoxFuture<'_, Result<BoxStream<'_, Result<AppendResult<TypeConfig>, Rpc>>, Rpc>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
@@ -184,7 +187,9 @@ impl RaftNetworkV2<TypeConfig> for Network {
                 None => self.dial(Purpose::Append).await?,
             };
             let Factory { window, stall, .. } = self.factory;
-            Ok(append::run(self.slot(), wire, input, window, stall).boxed())
+            // openraft polls a stream to its end, and keeps the log open meanwhile. A silent peer must not delay a stop.
+            let stopped = self.factory.peers.stop.clone().cancelled_owned();
+            Ok(append::run(self.slot(), wire, input, window, stall).take_until(stopped).boxed())
         }
         .boxed()
     }
@@ -194,7 +199,7 @@ impl RaftNetworkV2<TypeConfig> for Network {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, Rpc> {
-        self.voted(PeerRequest::Vote, request, &option).await
+        self.voted(RPCTypes::Vote, PeerRequest::Vote, request, &option).await
     }
 
     async fn pre_vote(
@@ -202,7 +207,7 @@ impl RaftNetworkV2<TypeConfig> for Network {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, Rpc> {
-        self.voted(PeerRequest::PreVote, request, &option).await
+        self.voted(RPCTypes::PreVote, PeerRequest::PreVote, request, &option).await
     }
 
     async fn full_snapshot(

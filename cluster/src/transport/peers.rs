@@ -41,7 +41,7 @@ impl Drop for Peer {
 pub(crate) struct Peers {
     pub(crate) dialer: Arc<Dialer>,
     heartbeat: Duration,
-    stop: CancellationToken,
+    pub(super) stop: CancellationToken,
     by_id: Mutex<BTreeMap<u64, Arc<Peer>>>,
     /// Counts the changes of reachability, and so wakes the tasks that watch the status.
     changes: watch::Sender<u64>,

@@ -7,7 +7,7 @@ use futures::stream::{self, SplitStream};
 use futures::{SinkExt, StreamExt};
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, TransferLeaderRequest};
+use openraft::raft::{AppendEntriesRequest, AppendError, TransferLeaderRequest};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::interval;
 
@@ -163,7 +163,6 @@ impl Services {
                 self.core.pre_vote(ballot.into()).await.map_or_else(|e| failed(&e), PeerReply::from)
             }
             PeerRequest::Heartbeat(append) if append.vote.node == from => {
-                let (previous, last) = (append.previous, append.last());
                 let (leader, committed) = (append.vote, append.committed);
                 let request = match append.into_raft() {
                     Ok(request) => request,
@@ -172,10 +171,8 @@ impl Services {
                 let response = self.core.append_entries(request).await;
                 response.map_or_else(
                     |e| failed(&e),
-                    |response| {
-                        let result = response
-                            .into_stream_result(previous.map(Into::into), last.map(Into::into));
-                        if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
+                    |result| {
+                        if !matches!(result, Err(AppendError::HigherVote(_))) {
                             self.leader_contact.now(committed);
                             self.recovery.observe_commit(leader, committed);
                         }
