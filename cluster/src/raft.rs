@@ -137,6 +137,7 @@ impl Raft {
         let services = Services {
             core: core.clone(),
             leader: Arc::clone(&leader),
+            peers: Arc::clone(&peers),
             installer: installer.clone(),
             clock: Arc::clone(&config.clock),
             cluster_id: Arc::clone(&config.cluster_id),
@@ -147,7 +148,7 @@ impl Raft {
             on_keys: config.on_keys.clone(),
         };
         let (tasks, standing) = (TaskTracker::new(), MembershipStatus::new());
-        let beside = beside(&config, &services, &peers, holds, &standing);
+        let beside = beside(&config, &services, holds, &standing);
         let view = View {
             region: config.member.region.clone(),
             peers: Arc::clone(&peers),
@@ -525,11 +526,10 @@ fn rejection_reason(rejection: LeaderRejection) -> String {
 fn beside(
     config: &ClusterConfig,
     services: &Services,
-    peers: &Arc<Peers>,
     holds: LogHolds,
     standing: &MembershipStatus,
 ) -> [BoxFuture<'static, ()>; 3] {
-    let Services { core, leader_contact, recovery, .. } = services;
+    let Services { core, peers, leader_contact, recovery, .. } = services;
     let heartbeat = Duration::from_millis(config.timing.heartbeat_ms);
     let silence = Duration::from_millis(config.timing.election_ms_max);
     let shared_peers = || Arc::clone(peers);

@@ -97,13 +97,24 @@ impl Dialer {
                 last = refuse(found);
                 continue;
             }
-            match TcpStream::connect(found).await {
+            match TcpStream::connect(found).await.and_then(reject_loop) {
                 Ok(tcp) => return Ok(tcp),
                 Err(error) => last = error,
             }
         }
         Err(last)
     }
+}
+
+/// Closes a socket that is connected to itself. That happens if nothing listens on a local port, and the system picks the
+/// same port as the source. The peer could then not listen on it again.
+fn reject_loop(tcp: TcpStream) -> io::Result<TcpStream> {
+    if tcp.local_addr()? != tcp.peer_addr()? {
+        return Ok(tcp);
+    }
+    // An orderly close would block the port for another minute.
+    tcp.set_zero_linger()?;
+    Err(io::ErrorKind::ConnectionRefused.into())
 }
 
 fn refuse(address: SocketAddr) -> io::Error {
@@ -138,4 +149,22 @@ async fn upgrade(io: Box<dyn Io>, cluster_id: Option<String>) -> io::Result<Box<
     }
     let upgraded = hyper::upgrade::on(response).await.map_err(io::Error::other)?;
     Ok(Box::new(TokioIo::new(upgraded)))
+}
+
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod tests {
+    use tokio::net::{TcpListener, TcpSocket};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_connection_to_itself_frees_its_port() {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let address = socket.local_addr().unwrap();
+        let error = reject_loop(socket.connect(address).await.unwrap()).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::ConnectionRefused);
+        TcpListener::bind(address).await.unwrap();
+    }
 }

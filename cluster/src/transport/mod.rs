@@ -4,6 +4,9 @@
 //! calls, and snapshots. So a heartbeat never waits behind a megabyte of entries, and a snapshot that takes an hour
 //! delays nothing else.
 //!
+//! Each connection is dialled again after a growing pause. Entries and snapshots also wait until the control connection
+//! works, so a peer that is gone costs one or two attempts a second. A peer that connects is dialled back at once.
+//!
 //! ```text
 //! TCP · mutual TLS 1.3 · HTTP/1.1 "GET /peer", Upgrade: stockraft-peer · frames: length u32 BE, codec bytes
 //! ```
@@ -13,6 +16,7 @@
 //! layer costs one round trip for each connection, and gives a port that proxies and health checks understand.
 
 pub(crate) mod append;
+mod backoff;
 pub(crate) mod dial;
 pub(crate) mod message;
 pub(crate) mod mux;

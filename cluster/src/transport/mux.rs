@@ -11,6 +11,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
+use super::backoff::Backoff;
 use super::dial::Dialer;
 use super::message::{CallResponse, PeerCall, PeerReply, PeerRequest, Purpose};
 use super::tls;
@@ -25,8 +26,6 @@ const WRITE_BYTES: usize = 64 * 1024;
 const ROUND_TRIPS: u32 = 16;
 /// How long a connection that is replaced waits for its last answers.
 const DRAIN_MAX: Duration = Duration::from_secs(3);
-const BACKOFF_MIN: Duration = Duration::from_millis(50);
-const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
 /// Why a call failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -83,6 +82,8 @@ pub(crate) struct Setup {
     pub(crate) heartbeat: Duration,
     pub(crate) health: watch::Sender<PeerHealth>,
     pub(crate) failure: watch::Sender<Option<PeerFailure>>,
+    /// Ends the pause before the next attempt.
+    pub(crate) returned: watch::Receiver<()>,
     pub(crate) stop: CancellationToken,
 }
 
@@ -107,7 +108,7 @@ impl Mux {
 }
 
 async fn run(setup: Setup, mut waiting: mpsc::Receiver<WaitingCall>) {
-    let mut backoff = BACKOFF_MIN;
+    let (mut backoff, mut returned) = (Backoff::new(), setup.returned.clone());
     let always = setup.purpose == Purpose::Control;
     loop {
         // The control connection is opened at once, others with their first call.
@@ -115,16 +116,18 @@ async fn run(setup: Setup, mut waiting: mpsc::Receiver<WaitingCall>) {
         if !always && first.is_none() {
             return;
         }
+        returned.mark_unchanged();
         let reconnects = setup.dialer.reconnects.subscribe();
         let dialled = setup.dialer.dial(setup.to, &setup.address, setup.purpose).await;
         let error = match dialled {
             Ok(wire) => {
-                backoff = BACKOFF_MIN;
                 setup.failure.send_replace(None);
                 let mut connection = PeerConnection::new(&setup, wire);
-                let Err(lost) = connection.run(first, &mut waiting, reconnects).await else {
-                    continue;
-                };
+                let ended = connection.run(first, &mut waiting, reconnects).await;
+                if connection.last_response.is_some() {
+                    backoff = Backoff::new();
+                }
+                let Err(lost) = ended else { continue };
                 connection.fail(&lost.to_string());
                 lost
             }
@@ -141,12 +144,12 @@ async fn run(setup: Setup, mut waiting: mpsc::Receiver<WaitingCall>) {
             return;
         }
         tracing::debug!(peer = setup.to, purpose = ?setup.purpose, %error, "peer not reached");
-        let pause = tokio::time::sleep(jittered(backoff));
-        backoff = (backoff * 2).min(BACKOFF_MAX);
+        let pause = tokio::time::sleep(backoff.next_pause());
         tokio::pin!(pause);
         loop {
             tokio::select! {
                 () = &mut pause => break,
+                Ok(()) = returned.changed() => break,
                 call = waiting.recv() => match call {
                     None => return,
                     call => refuse(call, &error),
@@ -185,13 +188,6 @@ fn closer(estimate: Duration, measured: Duration) -> Duration {
     measured.min(estimate + measured.saturating_sub(estimate) / ROUND_TRIPS)
 }
 
-/// Half to all of it, so that nodes that lost each other do not dial in step.
-fn jittered(pause: Duration) -> Duration {
-    let half = pause / 2;
-    let spread = u32::try_from(half.as_millis()).unwrap_or(u32::MAX).max(1);
-    half + Duration::from_millis(u64::from(getrandom::u32().unwrap_or_default() % spread))
-}
-
 async fn next_response(wire: &mut Wire) -> io::Result<CallResponse> {
     let closed = || io::Error::new(io::ErrorKind::UnexpectedEof, "it has closed the connection");
     wire::read(&wire.next().await.ok_or_else(closed)??)
@@ -204,13 +200,13 @@ struct PeerConnection<'a> {
     pending: BTreeMap<u64, oneshot::Sender<Result<PeerReply, CallError>>>,
     /// The ping in flight, and when it was sent.
     ping: Option<(u64, Instant)>,
-    last_contact: Instant,
+    last_response: Option<Instant>,
 }
 
 impl<'a> PeerConnection<'a> {
     fn new(setup: &'a Setup, wire: Wire) -> Self {
         let pending = BTreeMap::new();
-        Self { setup, wire, next: 0, pending, ping: None, last_contact: Instant::now() }
+        Self { setup, wire, next: 0, pending, ping: None, last_response: None }
     }
 
     /// Runs until the connection is lost, or must be opened again with new certificates.
@@ -275,7 +271,7 @@ impl<'a> PeerConnection<'a> {
     }
 
     fn handle_response(&mut self, response: CallResponse) {
-        self.last_contact = Instant::now();
+        self.last_response = Some(Instant::now());
         if let Some((id, sent)) = self.ping.filter(|(id, _)| *id == response.id) {
             debug_assert!(!self.pending.contains_key(&id), "a ping has an id of its own");
             self.ping = None;
@@ -310,7 +306,7 @@ impl<'a> PeerConnection<'a> {
     async fn tick(&mut self) -> io::Result<()> {
         self.pending.retain(|_, done| !done.is_closed());
         if let Some((_, sent)) = self.ping {
-            if sent.elapsed() > self.silence_max() && self.last_contact < sent {
+            if sent.elapsed() > self.silence_max() && self.last_response < Some(sent) {
                 return Err(io::Error::new(io::ErrorKind::TimedOut, "the peer has gone silent"));
             }
             return Ok(());

@@ -19,6 +19,7 @@ use openraft::raft::{
 use openraft::{OptionalSend, RPCTypes};
 use parking_lot::Mutex;
 
+use super::backoff::{Backoff, PAUSE_MAX};
 use super::message::{Append, Ballot, PeerReply, PeerRequest, Purpose};
 use super::mux::CallError;
 use super::peers::{Peer, Peers};
@@ -124,9 +125,16 @@ impl Network {
         self.wire.get_mut()
     }
 
+    /// Opens a connection once the control connection works. That one alone probes a peer that is gone.
     async fn dial(&self, purpose: Purpose) -> Result<Wire, Unreachable<TypeConfig>> {
         let (Peers { dialer, stop, .. }, peer) = (&*self.factory.peers, self.current_peer());
-        let dialled = stop.run_until_cancelled(dialer.dial(peer.id, &peer.address, purpose)).await;
+        let dial = async {
+            if tokio::time::timeout(PAUSE_MAX, peer.reached()).await != Ok(true) {
+                return Err(io::Error::other("the peer does not answer"));
+            }
+            dialer.dial(peer.id, &peer.address, purpose).await
+        };
+        let dialled = stop.run_until_cancelled(dial).await;
         let dialled = dialled.unwrap_or_else(|| Err(io::Error::other("this node is stopping")));
         dialled.map_err(|error| Unreachable::new(&error))
     }
@@ -244,6 +252,18 @@ impl RaftNetworkV2<TypeConfig> for Network {
                 }
             },
         }
+    }
+
+    /// The pauses stay short while the peer is gone: `dial` then waits for it, and notices its return at once.
+    fn backoff(&self) -> Option<openraft::network::Backoff> {
+        let (peers, id) = (Arc::clone(&self.factory.peers), self.peer.id);
+        let mut backoff = Backoff::new();
+        Some(openraft::network::Backoff::new(std::iter::repeat_with(move || {
+            if !peers.health(id).reachable {
+                backoff = Backoff::new();
+            }
+            backoff.next_pause()
+        })))
     }
 
     async fn transfer_leader(

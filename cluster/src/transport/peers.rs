@@ -23,12 +23,23 @@ pub(crate) struct Peer {
     pub(crate) forward: Mux,
     health: watch::Receiver<PeerHealth>,
     failure: watch::Sender<Option<PeerFailure>>,
+    returned: watch::Sender<()>,
     stop: CancellationToken,
 }
 
 impl Peer {
     pub(crate) fn health(&self) -> PeerHealth {
         *self.health.borrow()
+    }
+
+    /// Waits until the control connection works. Returns false if it has ended for good.
+    pub(super) async fn reached(&self) -> bool {
+        self.health.clone().wait_for(|health| health.reachable).await.is_ok()
+    }
+
+    /// Dials the peer without a further pause, because it has connected to this node.
+    pub(super) fn dial_back(&self) {
+        self.returned.send_replace(());
     }
 }
 
@@ -105,7 +116,7 @@ impl Peers {
     fn connect(&self, member: &Member) -> Peer {
         let stop = self.stop.child_token();
         let (sender, health) = watch::channel(PeerHealth::default());
-        let failure = watch::Sender::new(None);
+        let (failure, returned) = (watch::Sender::new(None), watch::Sender::new(()));
         let mux = |purpose| {
             Mux::spawn(Setup {
                 dialer: Arc::clone(&self.dialer),
@@ -115,6 +126,7 @@ impl Peers {
                 heartbeat: self.heartbeat,
                 health: sender.clone(),
                 failure: failure.clone(),
+                returned: returned.subscribe(),
                 stop: stop.clone(),
             })
         };
@@ -132,6 +144,7 @@ impl Peers {
             forward,
             health,
             failure,
+            returned,
             stop,
         }
     }

@@ -16,6 +16,7 @@ use super::message::{
     PeerRequest, Purpose,
 };
 use super::outsiders::Outsiders;
+use super::peers::Peers;
 use super::snapshot::{Installer, WORKING_EVERY};
 use super::wire::{self, Wire};
 use crate::config::{Clock, ClusterId, KeyExchange};
@@ -41,6 +42,7 @@ const REVOKED: &str = "this node was removed, and the keys were rotated since";
 pub(crate) struct Services {
     pub(crate) core: Core,
     pub(crate) leader: Arc<Leader>,
+    pub(crate) peers: Arc<Peers>,
     pub(crate) installer: Installer,
     pub(crate) clock: Clock,
     pub(crate) cluster_id: ClusterId,
@@ -54,6 +56,11 @@ pub(crate) struct Services {
 impl Services {
     /// Serves one connection of node `from` until it ends.
     pub(crate) async fn run(&self, wire: Wire, purpose: Purpose, from: u64) -> io::Result<()> {
+        if purpose == Purpose::Control
+            && let Some(peer) = self.peers.find(from)
+        {
+            peer.dial_back();
+        }
         match purpose {
             Purpose::Control | Purpose::Forward => self.calls(wire, purpose, from).await,
             _ if self.is_outcast(from) => {

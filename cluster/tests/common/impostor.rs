@@ -57,13 +57,7 @@ async fn connection(
     response: Answer,
     responses: &watch::Sender<[u64; 2]>,
 ) -> io::Result<()> {
-    let mut head = Vec::new();
-    while !head.ends_with(b"\r\n\r\n") {
-        head.push(tcp.read_u8().await?);
-    }
-    let upgrade = "HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\n\
-                   upgrade: stockraft-peer\r\n\r\n";
-    tcp.write_all(upgrade.as_bytes()).await?;
+    upgrade(&mut tcp).await?;
     let hello = frame(&mut tcp).await?;
     let purpose = *hello.last().unwrap();
     tcp.write_all(&framed(&codec::encode(&0_u32))).await?;
@@ -74,7 +68,18 @@ async fn connection(
     }
 }
 
-async fn frame(tcp: &mut TcpStream) -> io::Result<Vec<u8>> {
+/// Accepts the HTTP upgrade.
+pub(crate) async fn upgrade(tcp: &mut TcpStream) -> io::Result<()> {
+    let mut head = Vec::new();
+    while !head.ends_with(b"\r\n\r\n") {
+        head.push(tcp.read_u8().await?);
+    }
+    let upgrade = "HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\n\
+                   upgrade: stockraft-peer\r\n\r\n";
+    tcp.write_all(upgrade.as_bytes()).await
+}
+
+pub(crate) async fn frame(tcp: &mut TcpStream) -> io::Result<Vec<u8>> {
     let length = tcp.read_u32().await?;
     let mut bytes = vec![0; usize::try_from(length).unwrap()];
     tcp.read_exact(&mut bytes).await?;

@@ -14,6 +14,7 @@ mod durable;
 mod faults;
 mod peers;
 mod rate;
+mod redial;
 mod removed;
 mod replaced;
 mod stored;
