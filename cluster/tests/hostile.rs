@@ -330,12 +330,15 @@ async fn what_is_not_a_peers_to_ask_is_not_done() {
 
 /// The impostor's answers to entries and heartbeats, with the lie that each tells.
 fn lies() -> [(&'static str, Answer); 5] {
-    fn on_control(frame: &[u8], appended: &impl serde::Serialize) -> Vec<u8> {
-        match call(frame) {
-            // Answer pings correctly, so that the impostor counts as reachable.
-            (id, 0) => framed(&codec::encode(&(id, 0_u32, 1_700_000_000_000_u64))),
-            (id, _) => framed(&codec::encode(&(id, 2_u32, appended))),
+    /// Answers pings correctly, because only a peer that counts as reachable is sent entries.
+    fn unless_ping(purpose: u8, frame: &[u8], lie: Vec<u8>) -> Vec<u8> {
+        match (purpose, call(frame)) {
+            (0, (id, 0)) => framed(&codec::encode(&(id, 0_u32, 1_700_000_000_000_u64))),
+            _ => lie,
         }
+    }
+    fn on_control(frame: &[u8], appended: &impl serde::Serialize) -> Vec<u8> {
+        unless_ping(0, frame, framed(&codec::encode(&(call(frame).0, 2_u32, appended))))
     }
     [
         ("it has more than was sent", |purpose, frame| {
@@ -358,12 +361,12 @@ fn lies() -> [(&'static str, Answer); 5] {
             let higher = (2_u32, (u64::MAX, 2_u64, false));
             if purpose == 1 { framed(&codec::encode(&higher)) } else { on_control(frame, &higher) }
         }),
-        ("it answers what nobody asked", |_, _| {
+        ("it answers what nobody asked", |purpose, frame| {
             let response =
                 |id: u64| framed(&codec::encode(&(id, 2_u32, 0_u32, Some((1_u64, 5_u64)))));
-            [response(1 << 50), response(u64::MAX)].concat()
+            unless_ping(purpose, frame, [response(1 << 50), response(u64::MAX)].concat())
         }),
-        ("it answers noise", |_, _| vec![0xff; 64]),
+        ("it answers noise", |purpose, frame| unless_ping(purpose, frame, vec![0xff; 64])),
     ]
 }
 
