@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::{Instant, timeout_at};
+use tokio_util::sync::CancellationToken;
 
 use crate::log::Recovery;
 use crate::removal::LeaderContact;
@@ -21,17 +22,20 @@ const ROUND_TRIPS: u32 = 15;
 const ROUND_TRIPS_MORE: u32 = 10;
 
 /// Prevents the node from standing for election until it has all committed entries, and after that while the silence of
-/// its leader can be explained by the distance. A node that founds a cluster can stand at once.
+/// its leader can be explained by the distance. A node that founds a cluster can stand at once, and one that drains
+/// never stands again.
 pub(crate) fn run(
     core: Core,
     recovery: Recovery,
     peers: Arc<Peers>,
     leader_contact: &LeaderContact,
     pause: Duration,
+    draining: CancellationToken,
 ) -> impl Future<Output = ()> + Send + use<> {
     core.runtime_config().elect(recovery.is_complete());
     let mut leader_contact = leader_contact.last();
-    async move {
+    let settings = core.clone();
+    let follow = async move {
         while !recovery.is_complete() {
             tokio::time::sleep(pause).await;
         }
@@ -49,6 +53,10 @@ pub(crate) fn run(
                 }
             }
         }
+    };
+    async move {
+        draining.run_until_cancelled(follow).await;
+        settings.runtime_config().elect(false);
     }
 }
 

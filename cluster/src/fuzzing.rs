@@ -156,6 +156,7 @@ pub fn frames() -> Vec<Vec<u8>> {
         PeerRequest::Lead(change(MemberChange::Transfer(3))),
         PeerRequest::Lead(change(MemberChange::Update(member(3)))),
         PeerRequest::Membership,
+        PeerRequest::Stopping,
     ];
     let led = Led::Proposed { index: 9, bytes: b"reply".to_vec().into() };
     let replies = [
@@ -166,6 +167,7 @@ pub fn frames() -> Vec<Vec<u8>> {
         PeerReply::Led(Ok(led)),
         PeerReply::Led(Err(LeaderRejection::Unknown("lost".into()))),
         PeerReply::Failed("stopped".into()),
+        PeerReply::NeededThrough(Some(9)),
         PeerReply::Membership { committed: Some(id), yours: true, leader: Some(member(2)) },
     ];
     let calls = requests.into_iter().map(|request| codec::encode(&PeerCall { id: 7, request }));

@@ -16,6 +16,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::clock;
 use crate::config::{COMMAND_BYTES_MAX, Clock};
+use crate::drain::Drain;
 use crate::machine::adapter::AppliedProgress;
 use crate::status::wait_for;
 use crate::transport::message::{Lead, LeaderRejection, Led, MemberChange, Purpose};
@@ -41,6 +42,7 @@ const _: () = assert!(COMMAND_BYTES_MAX < BYTES_MAX, "the largest command must f
 pub(crate) struct Leader {
     core: Core,
     peers: Arc<Peers>,
+    pub(crate) drain: Arc<Drain>,
     proposals: mpsc::Sender<Proposal>,
     room: Arc<Semaphore>,
 }
@@ -64,8 +66,9 @@ impl Leader {
         let shared_peers = Arc::clone(&peers);
         let proposer =
             Proposer { core: core.clone(), stamp: last, peers: shared_peers, resigned: None };
-        tokio::spawn(proposer.run(waiting));
-        Self { core, peers, proposals, room: Arc::new(Semaphore::new(BYTES_MAX)) }
+        let drain = Arc::new(Drain::new(core.clone(), Arc::clone(&peers)));
+        tokio::spawn(proposer.run(waiting, Arc::clone(&drain)));
+        Self { core, peers, drain, proposals, room: Arc::new(Semaphore::new(BYTES_MAX)) }
     }
 
     pub(crate) async fn lead(&self, lead: Lead) -> Result<Led, LeaderRejection> {
@@ -135,6 +138,7 @@ impl Leader {
                 return refused("0 is no id for a node".to_owned());
             }
             MemberChange::AddLearner(member) => {
+                self.check_drain()?;
                 return changed(self.core.add_learner(member.id, member, false).await);
             }
             MemberChange::Update(member) => return self.update(member).await,
@@ -171,7 +175,15 @@ impl Leader {
             _ => {}
         }
         self.can_commit(&voters.unwrap_or_default()).await?;
+        self.check_drain()?;
         changed(self.core.change_membership(changes, retain).await)
+    }
+
+    /// Refuses a change of the members while the log must not grow.
+    fn check_drain(&self) -> Result<(), LeaderRejection> {
+        self.drain
+            .refusal()
+            .map_or(Ok(()), |reason| Err(LeaderRejection::Unavailable(reason.to_owned())))
     }
 
     /// Replaces the addresses of a member. A wrong peer address could cost the quorum that its correction needs, so the node
@@ -195,6 +207,7 @@ impl Leader {
                 return Err(LeaderRejection::Refused(reason));
             }
         }
+        self.check_drain()?;
         changed(
             self.core.change_membership(ChangeMembers::SetNodes([(id, member)].into()), true).await,
         )
@@ -258,6 +271,10 @@ impl Leader {
         let mut metrics = self.core.metrics();
         if metrics.borrow_watched().state != ServerState::Leader {
             return Err(LeaderRejection::NotLeader);
+        }
+        // A leader takes no proposals while it waits for its heir.
+        if self.drain.is_stopping(to) {
+            return Err(LeaderRejection::Refused(format!("node {to} is stopping")));
         }
         let stopped =
             |error: &dyn std::fmt::Display| LeaderRejection::Unavailable(error.to_string());
@@ -339,13 +356,18 @@ struct Proposer {
 }
 
 impl Proposer {
-    async fn run(mut self, mut waiting: mpsc::Receiver<Proposal>) {
+    async fn run(mut self, mut waiting: mpsc::Receiver<Proposal>, drain: Arc<Drain>) {
         let mut batch = Vec::new();
         while waiting.recv_many(&mut batch, BATCH_MAX).await > 0 {
             let proposals = std::mem::take(&mut batch);
+            let admitted = drain.admit_proposals().await;
             // Read the clock once, so that the time that is checked is the time that is stamped.
             let now_ms = (self.stamp.clock)();
-            match self.refuses(now_ms).await {
+            let drained = admitted
+                .as_ref()
+                .err()
+                .map(|reason| LeaderRejection::Unavailable((*reason).to_owned()));
+            match self.refuses(now_ms).await.or(drained) {
                 Some(rejection) => {
                     for proposal in proposals {
                         let _ = proposal.done.send(Err(rejection.clone()));

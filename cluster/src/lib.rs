@@ -55,6 +55,7 @@
 //! | how a proposal reaches the leader | `route` |
 //! | stamping, membership, leadership | `leader`, `clock` |
 //! | how long a silent leader is waited for | `election`, and `Timing` in `config` |
+//! | how a node stops with its whole log applied | `drain` |
 //! | how a node learns that it was removed | `removal` |
 //! | a cluster of the last living node | `survivor` |
 //!
@@ -88,6 +89,7 @@ mod backup;
 pub mod clock;
 pub mod codec;
 mod config;
+mod drain;
 pub mod durable;
 mod election;
 mod error;

@@ -18,6 +18,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::backup::{Backup, Founder, RestoreAs};
 use crate::config::{COMMAND_BYTES_MAX, ClusterConfig, PeerTls};
+use crate::drain::Drain;
 use crate::election;
 use crate::error::{ChangeError, InitError, NodeStartError, ProposeError, RestoreError};
 use crate::leader::Leader;
@@ -60,6 +61,7 @@ pub struct Raft(Arc<RaftInner>);
 struct RaftInner {
     core: Core,
     router: LeaderRouter,
+    drain: Arc<Drain>,
     view: View,
     status: watch::Receiver<NodeStatus>,
     progress: watch::Receiver<AppliedProgress>,
@@ -161,10 +163,12 @@ impl Raft {
         }
         let status = view.clone().follow(core.clone(), &tasks, &stop);
         core.run();
+        let drain = Arc::clone(&leader.drain);
         let router = LeaderRouter::new(core.clone(), leader, peers, standing.leader.subscribe());
         Ok(Self(Arc::new(RaftInner {
             core,
             router,
+            drain,
             view,
             status,
             progress: applied,
@@ -226,6 +230,8 @@ impl Raft {
         if command.len() > COMMAND_BYTES_MAX {
             let bytes = command.len();
             return Err(ProposeError::TooLarge { bytes, bytes_max: COMMAND_BYTES_MAX });
+        } else if self.0.drain.begun.is_cancelled() {
+            return Err(ProposeError::Unavailable("this node is stopping".to_owned()));
         }
         let command = crate::types::Blob::from(command);
         let lead = |timeout_ms| Lead::Propose { command: command.clone(), timeout_ms };
@@ -459,6 +465,15 @@ impl Raft {
         self.0.repairs.log.move_to_files().await
     }
 
+    /// Prepares a stop, so that the next [`Raft::snapshot`] covers the whole log. Returns once this node has applied all its
+    /// entries, or after `timeout`. Only [`Raft::shutdown`] ends this state.
+    ///
+    /// From the call on, this node refuses proposals and stands for no election. It takes a leader's entries only as long as
+    /// those in flight need that, and never after the call has returned. A node that still leads makes way for another.
+    pub async fn drain(&self, timeout: Duration) {
+        self.0.drain.run(timeout).boxed().await;
+    }
+
     /// Stops the node: accepts no more calls and ends those in progress. Returns once everything that was reported as
     /// durable is on disk and the directory can be opened again.
     pub async fn shutdown(self) {
@@ -533,10 +548,18 @@ fn beside(
     let heartbeat = Duration::from_millis(config.timing.heartbeat_ms);
     let silence = Duration::from_millis(config.timing.election_ms_max);
     let shared_peers = || Arc::clone(peers);
+    let draining = services.leader.drain.begun.clone();
     [
         purge::run(core.clone(), shared_peers(), holds, LogRetention::of(config)).boxed(),
-        election::run(core.clone(), recovery.clone(), shared_peers(), leader_contact, heartbeat)
-            .boxed(),
+        election::run(
+            core.clone(),
+            recovery.clone(),
+            shared_peers(),
+            leader_contact,
+            heartbeat,
+            draining,
+        )
+        .boxed(),
         removal::run(
             core.clone(),
             shared_peers(),

@@ -155,6 +155,8 @@ pub(crate) enum PeerRequest {
     Membership,
     /// The caller's keys, in exchange for the peer's.
     Keys(Blob),
+    /// The caller drains its log, and then stops.
+    Stopping,
 }
 
 /// A request that only the leader can carry out.
@@ -199,6 +201,8 @@ pub(crate) enum PeerReply {
     },
     /// The peer's keys. It has kept the caller's.
     Keys(Blob),
+    /// The last index of the peer's log, if it leads and needs the stopping caller to commit that.
+    NeededThrough(Option<u64>),
 }
 
 /// The result of a request to the leader.

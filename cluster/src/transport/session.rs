@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use futures::stream::{self, SplitStream};
-use futures::{SinkExt, StreamExt};
+use futures::{SinkExt, Stream, StreamExt};
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::{AppendEntriesRequest, AppendError, TransferLeaderRequest};
@@ -20,6 +20,7 @@ use super::peers::Peers;
 use super::snapshot::{Installer, WORKING_EVERY};
 use super::wire::{self, Wire};
 use crate::config::{Clock, ClusterId, KeyExchange};
+use crate::drain::Drain;
 use crate::form::LogId;
 use crate::leader::Leader;
 use crate::log::Recovery;
@@ -35,6 +36,7 @@ const CALL_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// The most requests that are read from an append connection before Raft takes them.
 const APPENDS_MAX: usize = 16;
 const OUTCAST: &str = "the cluster was recovered without this node: stop it, and empty its disk";
+const STOPPING: &str = "this node is stopping";
 const REVOKED: &str = "this node was removed, and the keys were rotated since";
 
 /// Everything that is needed to serve peers.
@@ -60,6 +62,7 @@ impl Services {
             && let Some(peer) = self.peers.find(from)
         {
             peer.dial_back();
+            self.leader.drain.member_connects(from);
         }
         match purpose {
             Purpose::Control | Purpose::Forward => self.calls(wire, purpose, from).await,
@@ -155,6 +158,14 @@ impl Services {
             }
             _ if self.is_outcast(from) => failed(&OUTCAST),
             _ if self.refuses(from) => failed(&REVOKED),
+            PeerRequest::Stopping if self.is_member(from) => {
+                PeerReply::NeededThrough(self.leader.drain.member_stops(from).await)
+            }
+            PeerRequest::TakeOver { to, .. }
+                if to == self.peers.dialer.id && self.leader.drain.begun.is_cancelled() =>
+            {
+                PeerReply::TakesOver(Err(STOPPING.to_owned()))
+            }
             PeerRequest::Vote(ballot) | PeerRequest::PreVote(ballot)
                 if ballot.is_of(from) && !self.recovery.supports(ballot.last) =>
             {
@@ -169,23 +180,10 @@ impl Services {
             PeerRequest::PreVote(ballot) if ballot.is_of(from) => {
                 self.core.pre_vote(ballot.into()).await.map_or_else(|e| failed(&e), PeerReply::from)
             }
-            PeerRequest::Heartbeat(append) if append.vote.node == from => {
-                let (leader, committed) = (append.vote, append.committed);
-                let request = match append.into_raft() {
-                    Ok(request) => request,
-                    Err(error) => return failed(&error),
-                };
-                let response = self.core.append_entries(request).await;
-                response.map_or_else(
-                    |e| failed(&e),
-                    |result| {
-                        if !matches!(result, Err(AppendError::HigherVote(_))) {
-                            self.leader_contact.now(committed);
-                            self.recovery.observe_commit(leader, committed);
-                        }
-                        PeerReply::Appended(result.into())
-                    },
-                )
+            PeerRequest::Heartbeat(append)
+                if append.vote.node == from && append.entries.is_empty() =>
+            {
+                self.heartbeat(append).await.map_or_else(|e| failed(&e), PeerReply::Appended)
             }
             PeerRequest::TakeOver { from: vote, to, last }
                 if vote.node == from
@@ -202,6 +200,17 @@ impl Services {
         }
     }
 
+    async fn heartbeat(&self, append: Append) -> io::Result<Appended> {
+        let (leader, committed) = (append.vote, append.committed);
+        let request = append.into_raft().map_err(io::Error::other)?;
+        let result = self.core.append_entries(request).await.map_err(io::Error::other)?;
+        if !matches!(result, Err(AppendError::HigherVote(_))) {
+            self.leader_contact.now(committed);
+            self.recovery.observe_commit(leader, committed);
+        }
+        Ok(result.into())
+    }
+
     /// Exchanges keys with a member. A removed node still has its certificate, so that is not enough.
     async fn keys(&self, theirs: Blob, from: u64) -> io::Result<Blob> {
         let exchange = if self.is_member(from) { self.on_keys.clone() } else { None };
@@ -216,9 +225,7 @@ impl Services {
     async fn append(&self, wire: Wire, from: u64) -> io::Result<()> {
         let (mut sink, frames) = wire.split();
         let (requests, taken) = mpsc::channel(APPENDS_MAX);
-        let taken = stream::unfold(taken, |mut taken| async {
-            taken.recv().await.map(|request| (request, taken))
-        });
+        let taken = admitted(taken, Arc::clone(&self.leader.drain));
         let mut responses = std::pin::pin!(self.core.stream_append(taken));
         let read = read_appends(self, frames, requests, from);
         let write = async {
@@ -271,6 +278,24 @@ impl Services {
             }
         }
     }
+}
+
+/// Streams requests to Raft, and stalls at the first entries that a drain refuses. The connection stays, so that the
+/// leader gets the answers to the earlier ones.
+fn admitted(
+    requests: mpsc::Receiver<AppendEntriesRequest<TypeConfig>>,
+    drain: Arc<Drain>,
+) -> impl Stream<Item = AppendEntriesRequest<TypeConfig>> {
+    stream::unfold((requests, drain, None), |(mut requests, drain, guard)| async move {
+        // Raft asks for a request only after it has queued the one before.
+        drop(guard);
+        let request = requests.recv().await?;
+        let guard = drain.admit_entries().await;
+        if guard.is_none() && !request.entries.is_empty() {
+            std::future::pending::<()>().await;
+        }
+        Some((request, (requests, drain, guard)))
+    })
 }
 
 async fn read_appends(

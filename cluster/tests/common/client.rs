@@ -62,7 +62,11 @@ pub(crate) fn client(
             let id = ids.fetch_add(1, Ordering::SeqCst);
             match raft.propose(command(id), Duration::from_millis(700)).await {
                 Ok(_) => told.ok.push(id),
-                Err(ProposeError::Unavailable(_)) => told.unavailable.push(id),
+                Err(ProposeError::Unavailable(_)) => {
+                    told.unavailable.push(id);
+                    // A node that drains refuses without a wait.
+                    tokio::time::sleep(Duration::from_millis(5)).await;
+                }
                 Err(ProposeError::Unknown(_)) => told.unknown.push(id),
                 Err(error @ ProposeError::TooLarge { .. }) => panic!("{error}"),
             }

@@ -10,6 +10,7 @@ mod backed_up;
 mod catching_up;
 mod counter;
 mod disks;
+mod drained;
 mod durable;
 mod faults;
 mod peers;
