@@ -13,11 +13,11 @@ use testkit::clock::faketime;
 use testkit::{Cluster, Node, TOKEN, found, orders, until_true};
 
 use super::offered::{BusyNode, flags};
-use super::{LEFT, RELEASE_0_4, Release, merchant, plan, retain, tar, team, turn};
+use super::{LEFT, RELEASE_0_5, Release, merchant, plan, retain, tar, team, turn, warehouse};
 use crate::support::api::send;
 
 /// The release that is pinned.
-const NEWEST: Release = RELEASE_0_4;
+const NEWEST: Release = RELEASE_0_5;
 /// The seconds between the recorded answers and the clocks of the upgraded nodes. After this time, no update in
 /// flight can explain a difference any more.
 const LATER_S: i64 = 16 * 60;
@@ -70,7 +70,8 @@ async fn answers(node: &Node) -> Value {
     let ids = reservations.iter().map(|reservation| reservation["id"].as_str().unwrap());
     let paths = ids.map(|id| format!("/v1/reservations/{id}")).chain(PATHS.map(String::from));
     let mut responses = serde_json::Map::new();
-    for path in paths.chain(merchant::PATHS.into_iter().chain(team::PATHS).map(String::from)) {
+    let of_work = merchant::PATHS.into_iter().chain(team::PATHS).chain(warehouse::PATHS);
+    for path in paths.chain(of_work.map(String::from)) {
         let mut response = node.get(&path).await;
         retain(&mut response, &|name| !PASSING.contains(&name));
         responses.insert(path, response);
@@ -150,12 +151,14 @@ async fn pin_data() {
     found(&cluster.nodes.iter().collect::<Vec<_>>()).await;
     let _east = merchant::begin(&cluster.nodes[0]).await;
     begin(&cluster, &south, &west).await;
-    let credentials = team::begin(&cluster.nodes[0]).await;
+    let mut credentials = team::begin(&cluster.nodes[0]).await;
     grant_quotas(&cluster.nodes[0]).await;
     snapshot(&cluster.nodes[0]).await;
+    credentials["second_factor"] = warehouse::begin(&cluster.nodes[0]).await;
     sell(&cluster, &south).await;
     snapshot(&cluster.nodes[1]).await;
     // The third node has no snapshot and replays its log from the first entry.
+    warehouse::count_second_shelf(&cluster.nodes[0]).await;
     end(&cluster, &south, &west).await;
     cluster.settle().await;
 

@@ -11,6 +11,7 @@ mod merchant;
 mod offered;
 mod plugin;
 mod team;
+mod warehouse;
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
@@ -27,6 +28,7 @@ use tokio::net::TcpSocket;
 
 /// A release whose data are pinned.
 #[derive(Clone, Copy)]
+#[expect(clippy::struct_excessive_bools, reason = "each names a part of the data")]
 struct Release {
     name: &'static str,
     /// True if its first node granted a seat from its quota while it was alone.
@@ -35,15 +37,23 @@ struct Release {
     has_merchant: bool,
     /// True if its data have the people, the token and the transfer of [`team`].
     has_team: bool,
+    /// True if its data have the stocktake, the documents and the two-step sign-in of [`warehouse`].
+    has_warehouse: bool,
 }
 
-const RELEASE_0_1: Release =
-    Release { name: "0.1", has_quota: false, has_merchant: false, has_team: false };
+const RELEASE_0_1: Release = Release {
+    name: "0.1",
+    has_quota: false,
+    has_merchant: false,
+    has_team: false,
+    has_warehouse: false,
+};
 const RELEASE_0_2: Release = Release { name: "0.2", has_quota: true, ..RELEASE_0_1 };
 const RELEASE_0_3: Release = Release { name: "0.3", has_merchant: true, ..RELEASE_0_2 };
 const RELEASE_0_4: Release = Release { name: "0.4", has_team: true, ..RELEASE_0_3 };
+const RELEASE_0_5: Release = Release { name: "0.5", has_warehouse: true, ..RELEASE_0_4 };
 /// The releases whose API, flags, metrics and settings are pinned.
-const WITH_INTERFACES: [Release; 3] = [RELEASE_0_2, RELEASE_0_3, RELEASE_0_4];
+const WITH_INTERFACES: [Release; 4] = [RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RELEASE_0_5];
 
 /// An order that one node had answered with 200 and that no other node had received.
 const LEFT: u64 = 9_000;
@@ -51,7 +61,7 @@ const LEFT: u64 = 9_000;
 /// The last answers of a release.
 struct KnownAnswers {
     by_path: Value,
-    /// The secrets that the release handed out in [`team::begin`].
+    /// The secrets that the release handed out in [`team::begin`] and [`warehouse::begin`].
     credentials: Value,
     /// The offset in seconds that sets a clock to shortly after the answers.
     later_s: i64,
@@ -177,6 +187,11 @@ async fn three_nodes_of_release_0_4_are_upgraded_and_agree() {
     upgrade_three_nodes(RELEASE_0_4).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn three_nodes_of_release_0_5_are_upgraded_and_agree() {
+    upgrade_three_nodes(RELEASE_0_5).await;
+}
+
 async fn upgrade_three_nodes(release: Release) {
     let Some(faketime) = faketime() else { return };
     let _turn = turn().await;
@@ -231,6 +246,10 @@ async fn upgrade_three_nodes(release: Release) {
     if release.has_team {
         team::resume(nodes[0], &responses.credentials).await;
     }
+    if release.has_warehouse {
+        warehouse::resume(nodes[0], &responses.credentials["second_factor"], responses.later_s)
+            .await;
+    }
     let verdict = until("all nodes report", async || {
         let verdict = nodes[0].try_get("/cluster/verify?wait_s=20").await?;
         let nodes = verdict["nodes"].as_array().unwrap();
@@ -262,6 +281,11 @@ async fn a_backup_of_release_0_3_is_restored() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_of_release_0_4_is_restored() {
     restore_backup(RELEASE_0_4).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_of_release_0_5_is_restored() {
+    restore_backup(RELEASE_0_5).await;
 }
 
 async fn restore_backup(release: Release) {

@@ -5,7 +5,7 @@ use serde_json::Value;
 use testkit::clock::faketime;
 use testkit::{Cluster, Node, until_true};
 
-use super::RELEASE_0_4;
+use super::{RELEASE_0_4, RELEASE_0_5, Release};
 use crate::support::api::send;
 
 /// Fields of a response whose values depend on the node's address or on the time.
@@ -45,8 +45,17 @@ async fn has_ledger(node: &Node, recorded: &Value) -> bool {
 // A plugin lets each buyer pass if it gets an error. A changed request or response would end the protection unnoticed.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_requests_of_the_plugin_of_release_0_4_have_the_same_results() {
+    replay_requests(RELEASE_0_4).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_requests_of_the_plugin_of_release_0_5_have_the_same_results() {
+    replay_requests(RELEASE_0_5).await;
+}
+
+async fn replay_requests(release: Release) {
     let Some(faketime) = faketime() else { return };
-    let recording = std::fs::read(RELEASE_0_4.file("plugin.json")).unwrap();
+    let recording = std::fs::read(release.file("plugin.json")).unwrap();
     let recording: Value = serde_json::from_slice(&recording).unwrap();
     let offset_ms = recording["clock_ms"].as_i64().unwrap() - clock::now_ms().cast_signed();
     let cluster = Cluster::start(1, |node| {

@@ -7,20 +7,20 @@ use testkit::Node;
 use crate::support::api::{send, upload};
 use crate::team::{accepts, send_as};
 
-const PASSWORD: &str = "a pinned pass phrase";
+pub(super) const PASSWORD: &str = "a pinned pass phrase";
 
 /// The paths that show this work.
 pub(super) const PATHS: [&str; 5] =
     ["/v1/incoming", "/v1/skus/JUG", "/v1/stock/JUG", "/v1/stock/JUG/movements", "/v1/users"];
 
 /// Returns the token of a new session.
-async fn sign_in(node: &Node, request: Value) -> Value {
+pub(super) async fn sign_in(node: &Node, request: Value) -> Value {
     let (status, session) = send_as(node, "", "POST", "/v1/session", request).await;
     assert!(session["token"].is_string(), "{status}: {session}");
     session["token"].clone()
 }
 
-async fn accept(node: &Node, name: &str, invitation: &Value) -> Value {
+pub(super) async fn accept(node: &Node, name: &str, invitation: &Value) -> Value {
     sign_in(node, json!({ "name": name, "invitation": invitation, "new_password": PASSWORD })).await
 }
 
