@@ -42,7 +42,7 @@ struct RoutedMessage {
     _payload: IgnoredAny,
 }
 
-/// Makes a pass at the start, and after each request, upgrade or installed snapshot. `keeps_raw` is `ingest.keep_raw`.
+/// Makes a pass at the start, and after each request or installed snapshot. `keeps_raw` is `ingest.keep_raw`.
 pub async fn run(cluster: ClusterMember, keeps_raw: bool) {
     let mut done = None;
     loop {
@@ -71,10 +71,10 @@ pub async fn run(cluster: ClusterMember, keeps_raw: bool) {
 }
 
 /// Values that change whenever a pass is due; `None` while there is nothing to erase.
-fn reasons(replica: &Replica) -> Option<(u64, u32, u64)> {
+fn reasons(replica: &Replica) -> Option<(u64, u64)> {
     let data = replica.state().data();
     let is_idle = data.erasures.is_empty() && data.dead.entries().is_empty();
-    (!is_idle).then(|| (data.erasures.requests, data.versions.in_use(), replica.freeze().restores))
+    (!is_idle).then(|| (data.erasures.requests, replica.freeze().restores))
 }
 
 /// Checks all stored bodies. Returns the number of steps that had any.

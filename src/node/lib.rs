@@ -10,7 +10,7 @@
 //! | asks channels for orders, and for what webhooks did not tell | [`poll`] |
 //! | stores deliveries, and proposes them to the cluster | [`inbox`] |
 //! | **the cluster commits** | |
-//! | the committed state on this node, its history, its version, and the proof that all nodes have the same | [`replica`] |
+//! | the committed state on this node, its history, and the proof that all nodes have the same | [`replica`] |
 //! | the leader's tasks: schedules and measured sales | [`leader`] |
 //! | erases buyers' data from the history | [`erasure`] |
 //! | the members, and what each knows of the others | [`members`] |

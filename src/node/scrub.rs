@@ -36,8 +36,6 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const RETRIES: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
 /// Timeout for a handover of leadership, and for a commit.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// The first version of commands whose nodes send their history to a peer.
-const REPAIRS_SINCE: u32 = 3;
 
 /// Checks and repairs the files of one node.
 #[derive(Clone)]
@@ -181,14 +179,8 @@ impl Scrubber {
     /// Tries each source of a whole history. Returns false if there is none.
     async fn repair(&self, progress: &mut HistoryRepair) -> io::Result<bool> {
         let status = self.cluster.status();
-        let versions = self.cluster.read_state(|state| state.data().versions.clone());
         let mut peers = status.members;
-        peers.retain(|member_status| {
-            let version = versions.of(member_status.member.id).max(versions.in_use());
-            member_status.reachable
-                && member_status.member.id != status.id
-                && version >= REPAIRS_SINCE
-        });
+        peers.retain(|peer| peer.reachable && peer.member.id != status.id);
         // A leader answers no proposal during the pause.
         if status.role == Role::Leader
             && let Some(heir) =

@@ -3,8 +3,6 @@
 //! 1. The backup key under the cluster key: see `envelope`.
 //! 2. Encryption with the backup key: see `seal`.
 //! 3. gzip.
-//!
-//! Release 0.4 reads only the second layer, so the others are written only after the switch to 0.5.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
@@ -45,13 +43,10 @@ pub struct BackupLayers {
 }
 
 impl BackupLayers {
-    /// All layers that these keys and the cluster's version allow.
+    /// All layers that these keys allow.
     #[must_use]
     pub fn new(keys: &BackupKeys, state: &state::State) -> Self {
         let key = keys.backup.clone();
-        if state.before_0_5() {
-            return Self { key, ..Self::default() };
-        }
         let envelope = key.as_ref().zip(keys.recovery.as_ref()).and_then(|(key, recovery)| {
             recovery.seal(state.data().trust.sealing_key, ENVELOPE, key.bytes().to_vec())
         });
@@ -157,15 +152,15 @@ mod tests {
         b"SRAFTBAK".repeat(1_000)
     }
 
-    fn written(keys: &BackupKeys, state: &State) -> Vec<u8> {
+    fn written(layers: &BackupLayers) -> Vec<u8> {
         let mut bytes = Vec::new();
-        BackupLayers::new(keys, state).write(&mut bytes, |to| to.write_all(&content())).unwrap();
+        layers.write(&mut bytes, |to| to.write_all(&content())).unwrap();
         bytes
     }
 
-    // The owner has only one of the two keys. Before the switch, a backup is the way back to release 0.4.
+    // The owner has only one of the two keys.
     #[test]
-    fn either_key_opens_all_layers_and_older_clusters_get_no_new_ones() {
+    fn either_key_opens_all_layers() {
         let dir = tempfile::tempdir().unwrap();
         let (file, cluster) = (dir.path().join("backup"), ClusterKeys::open(dir.path()).unwrap());
         cluster.import(&ClusterKeys::generate().unwrap().1).unwrap();
@@ -182,20 +177,23 @@ mod tests {
             Ok(plain)
         };
         for (writer, reader) in [(&none, &none), (&both, &recovery), (&both, &own)] {
-            let bytes = written(writer, &State::current());
+            let bytes = written(&BackupLayers::new(writer, &State::current()));
             assert!(bytes.len() < 1_000);
             assert_eq!(read(reader, &bytes).unwrap(), content());
             assert!(is_backup(&file).unwrap());
         }
-        let whole = written(&both, &State::current());
-        let strict = BackupLayers::new(&both, &State::current()).keys_to_verify(both.clone());
+        let layers = BackupLayers::new(&both, &State::current());
+        let (whole, strict) = (written(&layers), layers.keys_to_verify(both.clone()));
         for at in ENVELOPE.len()..whole.len() {
             let mut damaged = whole.clone();
             damaged[at] ^= 1;
             assert!(read(&recovery, &damaged).is_err() && read(&recovery, &whole[..at]).is_err());
             assert!(read(&strict, &damaged).is_err(), "byte {at}");
         }
-        assert_eq!(written(&none, &State::for_replay()), content());
-        assert!(is_sealed(&written(&both, &State::for_replay())));
+        assert_eq!(written(&BackupLayers::default()), content());
+        // The backups of release 0.4 are only encrypted.
+        let encrypted = written(&BackupLayers { key: both.backup, ..BackupLayers::default() });
+        assert!(is_sealed(&encrypted));
+        assert_eq!(read(&own, &encrypted).unwrap(), content());
     }
 }

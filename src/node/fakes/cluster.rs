@@ -200,10 +200,16 @@ impl FakeCluster {
         let limits = InboxLimits { waiting_bytes: 1 << 20, keep_ms: 1 << 30, free_disk: 0 };
         let (this, origin) = (self.clone(), Origin { node: self.id, incarnation: 1 });
         let clock: Clock = Arc::new(move || this.now());
-        let version = self.read_state(|state| state.data().versions.in_use());
         let metrics = Arc::clone(&self.metrics);
-        let (inbox, writer) =
-            Inbox::over(db, origin, version, limits, Arc::clone(&clock), metrics).unwrap();
+        let (inbox, writer) = Inbox::over(
+            db,
+            origin,
+            state::machine::versions::LATEST_KNOWN,
+            limits,
+            Arc::clone(&clock),
+            metrics,
+        )
+        .unwrap();
         tokio::spawn(writer.write_all());
         let poller = Poller {
             reader: None,

@@ -1,8 +1,7 @@
 //! Moves a channel's work from a node that runs, but cannot store orders or reach the shop.
 //!
 //! A handover needs two committed [`signals`]: the home reports its fault, and another voter offers to stand in. A voter offers
-//! only after the shop has responded to it. So nothing moves while the shop is down for all nodes. No signal is committed before
-//! the switch to release 0.5.
+//! only after the shop has responded to it. So nothing moves while the shop is down for all nodes.
 
 pub mod signals;
 

@@ -104,10 +104,7 @@ pub(super) fn news(state: &State, channel: &str, products: Vec<Product>) -> Vec<
     let (mut facts, mut room) = (Vec::<Vec<Product>>::new(), 0);
     for mut product in products {
         let mut items = std::mem::take(&mut product.items);
-        items.retain_mut(|item| {
-            item.is_draft.take_if(|_| state.before_0_4());
-            item.sells_at_zero.take_if(|_| state.before_0_4());
-            item.cost.take_if(|_| state.before_0_4());
+        items.retain(|item| {
             let entry = data.catalogues.entries.get(&ItemId::new(channel, item.spec.id.as_str()));
             entry.map(state::Packed::get).is_none_or(|entry| entry.merged(&product, item) != entry)
         });
@@ -147,16 +144,14 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         loop {
             changed.borrow_and_update();
             let (name, now) = (self.channel.name.as_str(), Instant::now());
-            let (is_used, has_sales) = self
-                .cluster
-                .read_state(|state| (!state.before_0_3(), state.urgent().count(name) > 0));
+            let has_sales = self.cluster.read_state(|state| state.urgent().count(name) > 0);
             quiet_at = if has_sales { quiet_at } else { now };
             if let Some(tap) = audit.lock().take() {
                 // An audit needs all pages, and waits neither for another reading nor for the listings that the last one left out.
                 (progress.reading, progress.page_failures) = (None, 0);
                 (progress.tap, progress.left_out) = (Some(tap), Vec::new());
             }
-            if !(is_used && self.is_mine()) {
+            if !self.is_mine() {
                 (progress.reading, progress.tap) = (None, None);
                 self.metrics.notes.set(name, ChannelWork::Catalogue, None);
             } else if self.call_next(&mut progress, !has_sales || quiet_at + GIVES_WAY <= now).await

@@ -106,13 +106,12 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let mut stocked = StockedListings::new();
         loop {
             changed.borrow_and_update();
-            let (is_used, catalogue_read) = self
-                .cluster
-                .read_state(|state| (!state.before_0_4(), state.data().catalogues.of(name).read));
+            let catalogue_read =
+                self.cluster.read_state(|state| state.data().catalogues.of(name).read);
             let requested_at = self.reading_requested_at();
             // A new catalogue may link further listings. A check for drift and a requested audit cover all quantities.
             let newest = Some((catalogue_read, self.reconciled(), requested_at));
-            if !(is_used && self.is_mine()) || self.stage() == Stage::Catalogue {
+            if !self.is_mine() || self.stage() == Stage::Catalogue {
                 self.metrics.notes.set(name, ChannelWork::Mirrors, None);
             } else if std::mem::replace(&mut occasion, newest) != newest || due <= Instant::now() {
                 let began = Instant::now();

@@ -108,9 +108,6 @@ impl ProductPolls {
                 let is_news = entry.map_or(!is_brief, |entry| {
                     let mut merged = entry.merged(&product, &item);
                     merged.item.quantity = entry.item.quantity;
-                    merged.item.sells_at_zero.take_if(|_| state.before_0_4());
-                    merged.item.is_draft.take_if(|_| state.before_0_4());
-                    merged.item.cost.take_if(|_| state.before_0_4());
                     merged != entry
                 });
                 product.items.extend(is_news.then_some(item));
@@ -370,7 +367,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let ids = polls.outdated.keys().take(if is_read { 0 } else { fetches_max }).cloned();
         let mut facts: Vec<_> = ids.map(|id| CatalogueFact::Outdated { id }).collect();
         let is_wide = polls.is_wide(round.began);
-        if is_wide && self.cluster.read_state(|state| !state.before_0_4()) {
+        if is_wide {
             facts.push(CatalogueFact::Polled { began: round.began });
         }
         self.record_products(polls, facts).await?;

@@ -139,7 +139,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             let listing = item.spec.id.clone();
             let report = Fact::Shown { listing, sku: None, location: None, quantity, version };
             found.reports.push(report);
-        } else if differs && !state.before_0_4() {
+        } else if differs {
             listings.retain(|(_, listing)| listing.is_trusted());
             let names = listings.into_iter().map(|(name, _)| (name, Class::Adjustment));
             found.unreported.extend(names);

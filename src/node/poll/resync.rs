@@ -69,11 +69,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
 
     /// Checks the marks of an ERP, and reports the outcome. Fails unless its changes may be reported.
     pub(super) async fn check_database(&self) -> Result<(), PollPause> {
-        let is_used = || self.cluster.read_state(|state| !state.before_0_4());
         let Some(erp) = self.source.erp() else { return Ok(()) };
-        if !is_used() {
-            return Ok(());
-        }
         let database = self.database();
         if database.is_resyncing() {
             return Err(PollPause::Restored);

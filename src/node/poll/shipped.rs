@@ -7,7 +7,7 @@ use channels::poll::PolledRecord;
 use futures::future::try_join_all;
 use state::command::Fact;
 use state::limits::MINUTE_MS;
-use state::listing::{Class, Listing, sku_of};
+use state::listing::{Class, Listing};
 use state::{Command, Id};
 
 use super::{PROPOSE_TIMEOUT, PollPause, Poller};
@@ -53,14 +53,12 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     ) -> Result<(), PollPause> {
         let name = self.channel.name.as_str();
         let (mut skus, mut readings) = (BTreeSet::new(), BTreeMap::new());
-        let before_0_5 = self.cluster.read_state(|state| state.before_0_5());
         self.cluster.read_state(|state| {
             for (sku, at) in shipped {
                 let id = Id::from(sku.as_str());
                 for (key, listing) in state.data().listed_on(name, &sku) {
                     let listing = listing.get();
                     let Some(class) = urgency(&listing, at) else { continue };
-                    let class = if before_0_5 { Class::Sale } else { class };
                     skus.insert(sku.clone());
                     if !is_awaiting_call(&listing, class) {
                         let known = readings.entry(key.name(&id)).or_insert(class);
@@ -74,14 +72,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             readings.into_iter().partition(|(_, class)| *class == Class::Sale);
         self.request_readings(&others).await;
         let report = async |(listing, _): (Id, Class)| {
-            let channel = name.into();
-            let command = if before_0_5 {
-                // Older members may know no request for a single listing.
-                let sku = Some(sku_of(&listing).into());
-                Command::PushNow { channel, sku, release_through: None }
-            } else {
-                Command::Read { channel, listing: listing.to_string() }
-            };
+            let command = Command::Read { channel: name.into(), listing: listing.to_string() };
             let committed = self.cluster.propose(&command, PROPOSE_TIMEOUT).await;
             committed.map(drop).map_err(|_| AcceptError::NotAgreed)
         };

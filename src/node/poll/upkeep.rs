@@ -71,8 +71,9 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let mut moved = None;
         loop {
             changed.borrow_and_update();
-            let is_due = self.is_mine() && self.cluster.read_state(|state| !state.before_0_3());
-            if is_due && let Some(watch) = self.current_watch().await {
+            if self.is_mine()
+                && let Some(watch) = self.current_watch().await
+            {
                 self.announce_end(&watch).await;
                 let is_requested =
                     std::mem::replace(&mut reconciled, self.reconciled()) < reconciled;

@@ -198,10 +198,7 @@ impl<A: ClusterView> Pusher<A> {
     fn record_lag(&self, one: &AcceptedPush, shown: i64) {
         let age = one.since.elapsed();
         let is_old = shown == one.row.from && one.moved == 0 && !self.client.lags(&one.row.place);
-        if is_old
-            && age >= self.sale_waits()
-            && self.cluster.read_state(|state| !state.before_0_3())
-        {
+        if is_old && age >= self.sale_waits() {
             let longest = age.max(self.lag().unwrap_or_default());
             let lag = ReadingLag { longest, found_at: Instant::now() };
             *self.lag.lock() = Some(lag);

@@ -163,14 +163,11 @@ fn lacks_orders(listing: &Listing, read: i64) -> bool {
         && (read + moved).max(0) != read
 }
 
-/// Returns true for the remark that a push was adapted, which does not settle it.
-const fn is_adapted(outcome: &Outcome) -> bool {
-    matches!(outcome.result, Settled::Adapted { .. })
-}
-
 /// Returns true if every row has an outcome.
 fn have_outcomes(rows: &[(QuantityRow, u64)], outcomes: &[Outcome]) -> bool {
-    let settled = outcomes.iter().filter(|outcome| !is_adapted(outcome));
+    // The remark that a push was adapted does not settle it.
+    let settled =
+        outcomes.iter().filter(|outcome| !matches!(outcome.result, Settled::Adapted { .. }));
     let settled: BTreeSet<&str> = settled.map(|outcome| outcome.sku.as_str()).collect();
     rows.iter().all(|(row, _)| settled.contains(row.place.sku.as_str()))
 }
@@ -394,9 +391,6 @@ impl<A: ClusterView> Pusher<A> {
         intent: u64,
         mut outcomes: Vec<Outcome>,
     ) -> Result<(), Lost> {
-        if self.cluster.read_state(|state| state.before_0_5()) {
-            outcomes.retain(|outcome| !is_adapted(outcome));
-        }
         if outcomes.is_empty() {
             return Ok(());
         }
@@ -443,7 +437,7 @@ impl<A: ClusterView> Pusher<A> {
         let matters = self.cluster.read_state(|state| {
             let listing = state.data().listing(&self.channel.name, &outcome.sku);
             let known = listing.map(|listing| listing.range.committed()).unwrap_or_default();
-            !state.before_0_5() && (committed > 0 || known != CommittedUnits::default())
+            committed > 0 || known != CommittedUnits::default()
         });
         matters.then(|| task.became(Settled::Committed(CommittedReading { shown, committed })))
     }
@@ -457,7 +451,7 @@ impl<A: ClusterView> Pusher<A> {
         let units = self.client.set_aside(&task.place)?;
         let differs = self.cluster.read_state(|state| {
             let listing = state.data().listing(&self.channel.name, &outcome.sku);
-            !state.before_0_3() && listing.is_some_and(|listing| listing.range.set_aside() != units)
+            listing.is_some_and(|listing| listing.range.set_aside() != units)
         });
         differs.then(|| task.became(Settled::SetAside(units)))
     }
@@ -465,9 +459,7 @@ impl<A: ClusterView> Pusher<A> {
     /// The remark that forces a push after an overtaken feed. It follows the listing's next outcome, because the confirmation of
     /// an earlier push would cancel it.
     fn after_feed(&self, lane: Lane, outcome: &Outcome) -> Option<Outcome> {
-        let is_forced = lane == Lane::Urgent
-            && self.overwritten.lock().remove(&outcome.sku)
-            && self.cluster.read_state(|state| !state.before_0_3());
+        let is_forced = lane == Lane::Urgent && self.overwritten.lock().remove(&outcome.sku);
         is_forced.then(|| self.listing_task(&outcome.sku, 0).became(Settled::Lagged))
     }
 
@@ -485,9 +477,8 @@ impl<A: ClusterView> Pusher<A> {
                 || !listing.range.open().is_empty()
                 || listing.range.unsure().open() > 0
                 || unshipped.is_some_and(|units| units < listing.range.unshipped());
-            let may_lag = self.channel.delay().is_some() && !state.before_0_5();
-            (lags && was_to_settle && !state.before_0_3())
-                || (may_lag && lacks_orders(&listing, read))
+            let may_lag = self.channel.delay().is_some();
+            (lags && was_to_settle) || (may_lag && lacks_orders(&listing, read))
         });
         is_lagged.then(|| task.became(Settled::Lagged))
     }

@@ -34,8 +34,7 @@ impl<A: ClusterView> Pusher<A> {
     pub(super) async fn sold_counts(&self, outcomes: &[Outcome]) -> Vec<Outcome> {
         let is_wanted = self.cluster.read_state(|state| {
             let channel = state.data().channels.get(&self.channel.name);
-            !state.before_0_5()
-                && channel.is_some_and(|channel| channel.definition.capabilities().lists_when_paid)
+            channel.is_some_and(|channel| channel.definition.capabilities().lists_when_paid)
         });
         if !is_wanted {
             return Vec::new();

@@ -17,10 +17,8 @@ impl<A: ClusterView> Pusher<A> {
         if !self.channel.kind.resells_shipped {
             return remarks;
         }
-        let committed = self.cluster.read_state(|state| {
-            let channel = state.data().channels.get(name)?;
-            (!state.before_0_5()).then_some(channel.deducts_shipped)
-        });
+        let committed =
+            self.cluster.read_state(|state| Some(state.data().channels.get(name)?.deducts_shipped));
         let Some(mut deducts) = committed else { return remarks };
         let configured = self.channel.api.as_ref().and_then(|api| api.deducts_shipped);
         for Outcome { sku, result, .. } in outcomes {

@@ -49,8 +49,7 @@ impl Rotator {
     pub async fn run(self) {
         let (file, mut logged) = (NewKeysFile::of(&self.config), None);
         loop {
-            let is_busy = !self.cluster.is_legacy()
-                && self.cluster.read_state(|state| state.data().trust.rotation.is_some());
+            let is_busy = self.cluster.read_state(|state| state.data().trust.rotation.is_some());
             // A node that has just sealed a value with the former key may commit it after the rotation.
             let outcome = if is_busy || file.0.exists() {
                 self.round(&file).await
@@ -172,7 +171,6 @@ impl Rotator {
     /// Seals all credentials with the sealing key, if this node leads.
     async fn reseal(&self) -> Result<(), String> {
         while self.cluster.status().role == Role::Leader
-            && !self.cluster.is_legacy()
             && let Some(event) = self.vault.next_resealed()
         {
             self.commit(event).await?;

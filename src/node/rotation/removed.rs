@@ -17,9 +17,7 @@ impl RemovedNodes for RemovalRules {
     }
 
     fn is_revoked(&self, node: u64) -> bool {
-        // A look at the data of release 0.1 would convert them.
-        let replica = replica::read(&self.0);
-        !replica.is_legacy() && replica.state().data().trust.revoked.contains(&node)
+        replica::read(&self.0).state().data().trust.revoked.contains(&node)
     }
 }
 

@@ -36,8 +36,7 @@ pub async fn run(
         let route = cluster.read_state(|state| {
             let data = state.data();
             let route = data.connections.watches.get(name).map(|watch| watch.route.clone());
-            (!state.before_0_4() && data.channels.contains_key(name))
-                .then(|| route.unwrap_or_default())
+            data.channels.contains_key(name).then(|| route.unwrap_or_default())
         });
         let route = if status.reaches_leader() && !status.removed { route } else { None };
         let Some(route) = route else {

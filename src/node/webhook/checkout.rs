@@ -116,7 +116,7 @@ impl WebhookServer {
         channel: &ChannelConfig,
         body: Verified<'_>,
     ) -> Result<WebhookResponse, WebhookResponse> {
-        let mut request = channels::checkout::parse(body, clock::machine_ms())
+        let request = channels::checkout::parse(body, clock::machine_ms())
             .map_err(|reason| refuse(StatusCode::BAD_REQUEST, &reason))?;
         // The shop needs its time for another region.
         if !self.cluster.status().reaches_leader() {
@@ -125,11 +125,6 @@ impl WebhookServer {
         self.lull.wait().await;
         if self.cluster.read_state(|state| state.is_copy()) {
             return Err(retry_later("this cluster is a copy that is not activated"));
-        }
-        if let CheckoutStep::Status(status) = &mut request.step
-            && self.cluster.read_state(|state| state.before_0_5())
-        {
-            status.plugin = None;
         }
         let reads_writes =
             matches!(&request.step, CheckoutStep::Status(status) if status.plugin.is_some());

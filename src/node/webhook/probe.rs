@@ -74,7 +74,7 @@ fn outcome(status: StatusCode, body: &Value, own_mark: Option<&str>) -> ProbeOut
             ProbeOutcome::Elsewhere("leads to another installation of stockraft".into())
         }
         Some(_) => ProbeOutcome::Reached,
-        // A node of release 0.4 responds with 405.
+        // A firewall or a proxy may reject this request, and still forward webhooks.
         None if matches!(code, 401 | 403 | 405 | 408 | 429 | 500..) => {
             ProbeOutcome::Unconfirmed(format!("responds to this server with status {code}"))
         }

@@ -20,9 +20,6 @@ const ASKED_MAX: usize = 100;
 impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
     /// Checks that the verified listings sell, if the list marks them as `inactive` or an earlier audit doubted that.
     pub(super) async fn find_blocked(&self, run: &mut AuditRun, inactive: &BTreeSet<Id>) {
-        if self.read_state(|state| state.before_0_5()) {
-            return;
-        }
         let (last, mut suspects) = (self.committed(), Suspects::new());
         // A right quantity does not end such a finding, and neither does a list that fails.
         for (subject, finding) in last.open() {

@@ -130,7 +130,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
                 (every.0 > 0 && is_due && rests_until <= Instant::now())
                     .then_some(Occasion::Schedule)
             };
-            if self.is_mine() {
+            if self.poller.is_mine() {
                 let work = async {
                     let Some(occasion) = occasion else {
                         return Box::pin(self.follow_up(&mut follow_up)).await;
@@ -156,7 +156,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
     /// Returns once another node must audit, or a request displaces work for which nobody waits.
     async fn interrupted(&self, occasion: Option<Occasion>) {
         let is_requested = occasion == Some(Occasion::Request);
-        while self.is_mine() && (is_requested || !self.committed().is_requested()) {
+        while self.poller.is_mine() && (is_requested || !self.committed().is_requested()) {
             sleep(PROGRESS_MIN).await;
         }
     }
@@ -204,10 +204,6 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
 
     fn committed(&self) -> Audit {
         self.read_state(|state| state.data().audits.of(Some(self.name)))
-    }
-
-    fn is_mine(&self) -> bool {
-        self.read_state(|state| !state.before_0_4()) && self.poller.is_mine()
     }
 
     /// Returns true if the channel gets quantities, unless it is paused.

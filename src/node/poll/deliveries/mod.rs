@@ -275,9 +275,6 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let (name, is_requested) = (&self.channel.name, self.channel.meaning.erp.delivers);
         let flags = self.cluster.read_state(|state| {
             let channel = state.data().channels.get(name)?;
-            if state.before_0_3() {
-                return None;
-            }
             Some((
                 channel.erp.delivers,
                 channel.definition.receives_pushes(),

@@ -47,11 +47,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     /// Gives the SKUs that are kits in the ERP their components, and names those that cannot have them. Also notes
     /// unreadable tills.
     pub(in crate::poll) async fn follow_kits(&self) {
-        let is_used = || self.cluster.read_state(|state| !state.before_0_3());
         let Some(erp) = self.source.erp() else { return };
-        if !is_used() {
-            return;
-        }
         let name = self.channel.name.as_str();
         if let Ok(is_hidden) = erp.hides_till_sales().await {
             let note = is_hidden.then(|| NoteKind::TillsUnreadable.into());

@@ -411,8 +411,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         if database.resynced != basis.resynced {
             return Err(PollPause::Restored);
         }
-        let is_used = self.cluster.read_state(|state| !state.before_0_4());
-        if is_used && marks.is_some() && database.is_followed() {
+        if marks.is_some() && database.is_followed() {
             return self.record_marks(&database, marks).await;
         }
         self.check_database().await

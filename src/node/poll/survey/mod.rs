@@ -41,7 +41,6 @@ const GAP_MS_MAX: Millis = 180 * MINUTE_MS;
 pub(crate) fn is_surveyed(state: &State, name: &str) -> bool {
     let listed = usize::try_from(state.counts(name).listed).unwrap_or(usize::MAX);
     listed > RECONCILED_AT_ONCE_MAX
-        && !state.before_0_4()
         && state.data().channels.get(name).is_some_and(|channel| {
             channel.definition.fetches && !channel.definition.shows_on_hand()
         })
@@ -236,12 +235,11 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
 
     fn may_survey(&self, Survey { purpose, takes_quota }: Survey) -> bool {
         let is_live = self.cluster.read_state(|state| {
-            !state.before_0_4()
-                && state.data().channels.get(&self.channel.name).is_some_and(|channel| {
-                    channel.definition.receives_pushes()
-                        && channel.leaving.is_none()
-                        && !channel.is_paused(state.data().now)
-                })
+            state.data().channels.get(&self.channel.name).is_some_and(|channel| {
+                channel.definition.receives_pushes()
+                    && channel.leaving.is_none()
+                    && !channel.is_paused(state.data().now)
+            })
         });
         let has_calls = |used: DailyUse| match purpose {
             Purpose::Drift => self.surveys.leaves_spare_calls(used),

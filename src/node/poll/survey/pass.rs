@@ -198,7 +198,6 @@ impl<'a, A: ClusterView, S: RecordStore> SurveyPass<'a, A, S> {
     /// Returns true if the channel reserves other units than the state knows. That can change the target alone.
     fn unshipped_differs(&self, listing: &Listing, address: &OfferAddress) -> bool {
         self.reader.unshipped(address).is_some_and(|units| units != listing.range.unshipped())
-            && self.poller.cluster.read_state(|state| !state.before_0_5())
     }
 }
 

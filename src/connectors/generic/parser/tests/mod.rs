@@ -73,7 +73,6 @@ fn the_sample_shows_a_quantity() {
     assert_eq!(untimed.understood, ParseResult::Facts(vec![shown(42)]));
 }
 
-// Release 0.4 merges such an event into an order that it knows.
 #[test]
 fn a_counter_needs_no_timestamp() {
     let lines = json!([{ "id": 1, "sku": "TEE-M", "quantity": 2 }]);
