@@ -39,7 +39,6 @@ use marketplace::random::Random;
 use state::Command;
 use state::channel::Definition;
 use state::command::SkuSettings;
-use state::machine::versions::{FIRST, LATEST_KNOWN};
 use tokio::time::{sleep, sleep_until};
 
 use base::task;
@@ -123,9 +122,6 @@ struct SimPlan {
     distance_ms: u64,
     /// Sales in a region during each cut.
     backlog: u64,
-    /// True if the cluster begins with the first version of commands, and uses each of the two newest for a third of the
-    /// run. Other runs begin with the newest.
-    upgrade: bool,
     /// Events that are left out.
     without: BTreeSet<u64>,
     /// True if the events are written down.
@@ -202,8 +198,7 @@ async fn whole(
     markets: Vec<Market>,
     progress: &dyn Fn(u64),
 ) -> RunResult {
-    let version = if plan.upgrade { FIRST } else { LATEST_KNOWN };
-    let sim = Sim::new(plan.seed, version, plan.kinds.clone(), config, markets);
+    let sim = Sim::new(plan.seed, plan.kinds.clone(), config, markets);
     sim.with(|world| {
         world.story = plan.telling.then(Vec::new);
         world.distance = Duration::from_millis(plan.distance_ms);
@@ -223,10 +218,6 @@ async fn whole(
         sleep_until(began + plan.at(event)).await;
         if is_broken() {
             break;
-        }
-        if plan.upgrade && event > plan.events / 3 {
-            let version = if event > plan.events / 3 * 2 { LATEST_KNOWN } else { LATEST_KNOWN - 1 };
-            sim.with(|world| switch_version(world, version));
         }
         actors::customers::act(&sim, plan.seed, event);
         actors::workers::act(&sim, plan.seed, event);
@@ -248,14 +239,6 @@ async fn whole(
         story: world.story.take().unwrap_or_default(),
         oversold: world.log.truth.oversold.iter().map(|(cause, units)| (*cause, *units)).collect(),
     })
-}
-
-/// Lets the cluster use a version of commands, unless it does so already.
-fn switch_version(world: &mut world::World, version: u32) {
-    if world.log.head.state.data().versions.in_use() < version {
-        let at_ms = world.now;
-        world.commit(at_ms, codec::encode(&Command::UseVersion(version)));
-    }
 }
 
 /// Starts the cluster, and gives it stock to sell.

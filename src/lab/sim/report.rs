@@ -31,9 +31,6 @@ pub struct SimOptions {
     #[arg(long, default_value_t = 0, conflicts_with = "offers",
         value_parser = clap::value_parser!(u64).range(..=2_000))]
     backlog: u64,
-    /// Begin with the rules of release 0.2, and switch to those of the previous release and then of this one.
-    #[arg(long, conflicts_with = "offers")]
-    upgrade: bool,
     /// Failures to inject, by name or prefix. All by default; `none` for none.
     #[arg(long, value_delimiter = ',', value_parser = super::faults::known)]
     faults: Vec<String>,
@@ -130,7 +127,6 @@ impl SimOptions {
             kinds,
             distance_ms: self.distance,
             backlog: self.backlog,
-            upgrade: self.upgrade,
             without,
             telling: false,
         }
@@ -161,9 +157,6 @@ impl SimPlan {
             if value > 0 {
                 command.extend([" --", option, " ", &value.to_string()]);
             }
-        }
-        if self.upgrade {
-            command.push_str(" --upgrade");
         }
         for (option, values) in
             [("faults", self.kinds.names()), ("without", ranges(self.without.iter().copied()))]

@@ -47,7 +47,6 @@ struct WorldInner {
     world: Mutex<World>,
     config: Arc<Config>,
     seed: u64,
-    first_version: u32,
     /// A copy of each node's `clock_ahead`, which can be read while the world is locked.
     clocks_ahead: [AtomicI64; NODES],
 }
@@ -89,13 +88,7 @@ pub(super) struct World {
 }
 
 impl Sim {
-    pub(super) fn new(
-        seed: u64,
-        first_version: u32,
-        kinds: Kinds,
-        config: Config,
-        markets: Vec<Market>,
-    ) -> Self {
+    pub(super) fn new(seed: u64, kinds: Kinds, config: Config, markets: Vec<Market>) -> Self {
         let nodes = (0..NODES).map(|_| SimNode::default()).collect();
         let world = World {
             now: BEGIN_MS,
@@ -122,7 +115,7 @@ impl Sim {
         };
         let (began, world, config) = (Instant::now(), Mutex::new(world), Arc::new(config));
         let clocks_ahead = Default::default();
-        Self(Arc::new(WorldInner { began, world, config, seed, first_version, clocks_ahead }))
+        Self(Arc::new(WorldInner { began, world, config, seed, clocks_ahead }))
     }
 
     pub(super) fn config(&self) -> Arc<Config> {
@@ -131,11 +124,6 @@ impl Sim {
 
     pub(super) fn seed(&self) -> u64 {
         self.0.seed
-    }
-
-    /// The version of commands with which the cluster begins.
-    pub(super) fn first_version(&self) -> u32 {
-        self.0.first_version
     }
 
     /// How long the run has lasted.

@@ -6,19 +6,18 @@ use state::{Millis, Stamp, State};
 
 use crate::codec;
 
-/// Decodes commands with their times like log entries, and applies them under the current rules and from the oldest ones.
+/// Decodes commands with their times like log entries, and applies them.
 pub(crate) fn command(input: &[u8]) {
     let Ok(log) = codec::decode::<Vec<(Millis, Command)>>(input) else { return };
     let bytes = codec::encode(&log);
     let again: Vec<(Millis, Command)> = codec::decode(&bytes).expect("it was encoded here");
     assert_eq!(log, again, "bytes that were written are read as something else");
-    replay(State::current(), log.clone());
-    replay(State::for_replay(), log);
+    replay(log);
 }
 
 /// Applies a log on two nodes. One of them reads segments in place, and is restored from a snapshot after each command.
-fn replay(mut one: State, log: Vec<(Millis, Command)>) {
-    let mut other = one.clone();
+fn replay(log: Vec<(Millis, Command)>) {
+    let (mut one, mut other) = (State::current(), State::current());
     for (index, (now, command)) in (1..).zip(log) {
         let stamp = Stamp { index, now };
         let result = if matches!(command, Command::Segment(_)) {

@@ -1,4 +1,4 @@
-//! Members that join, fail and leave; backups and upgrades.
+//! Members that join, fail and leave, and backups.
 
 mod backup;
 mod clocks;
@@ -18,5 +18,4 @@ mod removed;
 mod rotation;
 mod snapshots;
 mod steady;
-mod upgrades;
 mod verify;

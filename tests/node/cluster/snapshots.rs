@@ -1,19 +1,19 @@
-//! Promise: a node takes a snapshot after a version switch and at a clean stop, and does not replay the entries before it.
+//! Promise: a node takes a snapshot at a clean stop, and does not replay the entries before it.
 
 use std::path::PathBuf;
 use std::time::SystemTime;
 
 use testkit::damage::paths_below;
-use testkit::{Cluster, Node, orders, until, until_true};
+use testkit::{Cluster, Node, orders, until_true};
 
-use super::upgrades::upgrade;
+use crate::support::command::metrics;
 
 /// A config with which every disk counts as full.
 const FULL_DISK: &str = "[ingest]\nmin_free_disk = \"1000PiB\"\n";
 
-/// How often a node has applied a switch, over all its starts. The log of a new cluster begins with one.
-fn applied_switches(node: &Node) -> usize {
-    node.log().matches("all members know these commands").count()
+/// Returns true if a node has applied no event since its start.
+async fn has_applied_no_event(node: &Node) -> bool {
+    metrics(node).await.lines().any(|line| line == "stockraft_deliveries_applied_total 0")
 }
 
 async fn snapshot_index(node: &Node) -> Option<u64> {
@@ -39,47 +39,18 @@ async fn cluster_with_sale(count: u64) -> Cluster {
     assert_eq!(cluster.nodes[0].webhook(&orders::create(1, "MUG", 2)).await.unwrap().status, 200);
     for node in &cluster.nodes {
         has_sale(node).await;
+        until_true("the sale is counted", async || !has_applied_no_event(node).await).await;
         assert_eq!(snapshot_index(node).await, None, "a new cluster needs no snapshot");
     }
     cluster.settle().await;
     cluster
 }
 
-/// Starts a node, which must have the sale without replaying a switch.
+/// Starts a node, which must have the sale without replaying it.
 async fn start_from_snapshot(node: &mut Node) {
-    let before = applied_switches(node);
-    assert!(before > 0, "a switch is logged with other words");
     node.start().await;
     has_sale(node).await;
-    assert_eq!(applied_switches(node), before, "{}", node.log());
-}
-
-// A quiet cluster would replay entries by the rules of an earlier release at each start, for months.
-#[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(debug_assertions), ignore = "a release cannot pretend to be the next one")]
-async fn each_node_takes_a_snapshot_after_a_switch() {
-    let mut cluster = cluster_with_sale(3).await;
-    cluster.nodes[2].more = FULL_DISK.into();
-    for node in &mut cluster.nodes {
-        node.kill();
-        upgrade(node);
-        node.start().await;
-    }
-
-    // The third node is killed between the switch and its snapshot.
-    let third = &mut cluster.nodes[2];
-    until_true("the snapshot waits", async || third.log().contains("the switch must wait")).await;
-    assert_eq!(snapshot_index(third).await, None);
-    third.kill();
-    third.more.clear();
-    third.start().await;
-
-    for node in &mut cluster.nodes {
-        until("a snapshot", async || snapshot_index(node).await).await;
-        node.kill();
-        start_from_snapshot(node).await;
-    }
-    cluster.settle().await;
+    assert!(has_applied_no_event(node).await, "{}", node.log());
 }
 
 // The next start may be that of a later release, which would have to replay this one's entries.

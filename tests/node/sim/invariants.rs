@@ -69,14 +69,6 @@ fn a_backlog_over_a_distance_survives_faults() {
     assert!(count(&said, "reply gap") > 0, "{said}");
 }
 
-// After the switch movements have a later format. Nodes that restart from older snapshots must reach the same chain.
-#[test]
-fn replicas_stay_equal_across_the_switch_to_this_release() {
-    let (kept, said) = sim(&format!("--seed {} --hours 1 --events 150 --upgrade", seed(4)));
-    assert!(kept, "{said}");
-    assert_eq!(count(&said, "command use version"), 2, "{said}");
-}
-
 // If one random number did not come from the seed, or the order of one map depended on addresses, no failure could be
 // reproduced.
 #[test]

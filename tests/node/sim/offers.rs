@@ -92,16 +92,12 @@ fn one_shops_mistakes_do_not_last() {
 }
 
 // Real shops tell sales a minute late, hold units for unpaid orders, and sell restocked units before either is told.
-// The rules of 0.2 offer such units elsewhere. If the judge did not notice that, its verdict would mean nothing.
 #[test]
 fn held_and_restocked_units_are_not_sold_twice() {
-    let row = "--sales 2 --modes shared --troubles scarce+queue+unpaid+restock";
     // With so few units, single runs scatter widely around the bounds.
-    let (is_reached, said) = sell(8, row);
+    let (is_reached, said) =
+        sell(8, "--sales 2 --modes shared --troubles scarce+queue+unpaid+restock");
     assert!(is_reached, "{said}");
-    let (is_reached, said) = sell(pool_size(), &format!("{row} --rules 0.2"));
-    assert!(!is_reached && said.contains("held units on sale"), "{said}");
-    assert!(said.contains("with any excuse"), "the ceiling on oversells is not exceeded: {said}");
 }
 
 // Marketplaces sell from some of three warehouses, and ahead of goods that come short or to another warehouse.

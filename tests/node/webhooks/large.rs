@@ -9,7 +9,6 @@ use node::metrics::NodeMetrics;
 use serde_json::json;
 use state::command::origin::Lane;
 use state::command::{Delivery, Fact};
-use state::machine::versions::LATEST_KNOWN;
 use state::order::LineImage;
 use state::queue::request::Publish;
 use testkit::http::Http;
@@ -68,7 +67,7 @@ async fn never_too_large(delivery: fn(u8) -> Delivery) {
     let inbox = Inbox::open(
         &dir.path().join("inbox"),
         1,
-        LATEST_KNOWN,
+        state::machine::versions::LATEST_KNOWN,
         bounds,
         Arc::new(NodeMetrics::new()),
     )

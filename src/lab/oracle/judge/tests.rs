@@ -427,6 +427,16 @@ fn held_units_are_on_sale_nowhere() {
     }
 }
 
+// If a hub that ignores holds reached the figures, a run with unpaid orders would prove nothing.
+#[test]
+fn sold_held_units_fail_a_run_and_count_towards_the_ceiling() {
+    let mut run = Run::shared(20);
+    run.take(0, &StockEvent::Held { channel: "a".into(), units: 19, webhook: Webhook::Prompt });
+    let missed = run.sells(MINUTE, "b", 10).missed_with_faults(MINUTE);
+    assert!(missed.contains("9 units were oversold: held units on sale"), "{missed}");
+    assert!(missed.contains("more than 4 with any excuse"), "{missed}");
+}
+
 #[test]
 fn a_refusal_excuses_no_offer_that_shows_too_much() {
     let missed = |units| {

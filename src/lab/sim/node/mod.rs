@@ -12,7 +12,6 @@ use std::time::Duration;
 
 use cluster::Clock;
 use state::command::origin::Origin;
-use state::machine::versions::FIRST;
 use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
@@ -105,13 +104,6 @@ impl SimNode {
     pub(super) const fn clock(&self, now: u64) -> u64 {
         now.saturating_add_signed(self.clock_ahead)
     }
-
-    /// Lets the inbox take the facts of the version that the replica uses.
-    fn share_version(&self) {
-        if let Some(inbox) = &self.inbox {
-            inbox.use_version(self.replica.state.data().versions.in_use());
-        }
-    }
 }
 
 /// Starts a node like a new process.
@@ -130,7 +122,14 @@ pub(super) fn start(sim: &Sim, n: usize) {
     let clock: Clock = Arc::new(move || of_clock.clock(n));
     let metrics = Arc::new(NodeMetrics::new());
     let disk = Disk { sim: sim.clone(), node: n };
-    let opened = Inbox::over(disk, origin, FIRST, BOUNDS, Arc::clone(&clock), Arc::clone(&metrics));
+    let opened = Inbox::over(
+        disk,
+        origin,
+        state::machine::versions::LATEST_KNOWN,
+        BOUNDS,
+        Arc::clone(&clock),
+        Arc::clone(&metrics),
+    );
     let (inbox, writer) = match opened {
         Ok(opened) => opened,
         Err(error) => {
@@ -165,7 +164,6 @@ pub(super) fn start(sim: &Sim, n: usize) {
         let node = world.node(n);
         (node.door, node.inbox, node.tasks) =
             (Some(SimDoor { local, quorum, stop }), Some(inbox), tasks);
-        node.share_version();
         node.topics = Some(topics);
         node.escrow = Some(escrow);
         world.elect();
@@ -193,7 +191,7 @@ impl SimProcess<'_> {
             Arc::clone(&config),
             peer(),
             Arc::clone(&self.clock),
-            sim.first_version(),
+            state::machine::versions::LATEST_KNOWN,
             stop(),
         );
         let eyes = (Arc::clone(&self.clock), Arc::clone(&self.metrics));
@@ -320,7 +318,6 @@ pub(super) fn elect_soon(sim: &Sim) {
 pub(super) fn applied(world: &mut World, n: usize) {
     let now = world.now;
     let node = world.node(n);
-    node.share_version();
     let index = node.replica.index;
     for watched in &node.watched {
         watched.send(index);

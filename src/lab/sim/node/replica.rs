@@ -42,7 +42,7 @@ pub(crate) struct SimReplica {
 
 impl Default for SimReplica {
     fn default() -> Self {
-        let (state, digester) = (State::for_replay(), Digester::default());
+        let (state, digester) = (State::current(), Digester::default());
         Self { state, chain: Hash::default(), index: 0, digester, restores: 0 }
     }
 }

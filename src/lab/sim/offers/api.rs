@@ -7,7 +7,6 @@ use async_trait::async_trait;
 use channels::ParseResult;
 use channels::poll::{PolledRecord, RecordsPage};
 use marketplace::{SettingManner, ShopKind};
-use state::machine::versions::FIRST;
 use tokio::time::sleep;
 
 use super::kinds::{KINDS, offer_at};
@@ -59,7 +58,7 @@ impl StorefrontApi {
             Some(ShopKind::Walmart) => sim.with(|world| world.fronts().troubles.has(Trouble::Lag)),
             _ => false,
         };
-        let recent = if is_corrected && sim.first_version() > FIRST {
+        let recent = if is_corrected {
             let kind =
                 KINDS.get(shop).and_then(|kind| connectors::ChannelKind::named(kind.shop.as_str()));
             let deadline = kind.and_then(|kind| kind.applied_within);

@@ -16,19 +16,14 @@ use crate::world::{Sim, World};
 /// How long a requested audit may take.
 const ENDS_WITHIN: Duration = Duration::from_secs(600);
 
-/// Requests an audit of each marketplace, if the nodes have audits, and waits for the results.
+/// Requests an audit of each marketplace, and waits for the results.
 pub(super) async fn request(sim: &Sim) -> Result<(), String> {
     sim.with(|world| {
-        let has_audits = !world.log.head.state.before_0_4();
-        if has_audits {
-            for kind in &KINDS {
-                let command = Command::Audit {
-                    channel: Some(kind.name.into()),
-                    event: AuditEvent::Requested,
-                };
-                let at_ms = world.log.head.state.data().now;
-                world.commit(at_ms, codec::encode(&command));
-            }
+        for kind in &KINDS {
+            let command =
+                Command::Audit { channel: Some(kind.name.into()), event: AuditEvent::Requested };
+            let at_ms = world.log.head.state.data().now;
+            world.commit(at_ms, codec::encode(&command));
         }
     });
     let is_requested = |world: &mut World| {

@@ -91,8 +91,6 @@ struct Scene {
     policy: SharingPolicy,
     troubles: Troubles,
     layout: Layout,
-    /// The version of commands, which decides the nodes' rules.
-    version: u32,
     /// The seconds between two scheduled audits.
     audit_every: u32,
     /// True if the yardstick replaces the nodes.
@@ -201,8 +199,7 @@ async fn whole(
     is_telling: bool,
 ) -> Result<(Verdict, Vec<String>), String> {
     let Scene { policy, troubles, layout, .. } = scene;
-    let sim =
-        Sim::new(scene.seed, scene.version, Kinds::named(&["none".into()]), config, Vec::new());
+    let sim = Sim::new(scene.seed, Kinds::named(&["none".into()]), config, Vec::new());
     let season = scene.season();
     let opening = (0..SKUS).zip(&season.opening);
     let opening: Vec<_> = opening.flat_map(|(sku, units)| by_place(sku, *units)).collect();
@@ -465,7 +462,6 @@ pub fn judge_baseline(is_split: bool) -> Result<(Verdict, Conditions), String> {
         policy: policy(is_split),
         troubles: Troubles::default(),
         layout: Layout::default(),
-        version: state::machine::versions::LATEST_KNOWN,
         audit_every: 0,
         is_plain: true,
     };

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use oracle::{Verdict, misses};
-use state::machine::versions::{FIRST, LATEST_KNOWN, of_release, release};
 
 use super::kinds::KINDS;
 use super::troubles::Troubles;
@@ -36,9 +35,6 @@ pub(crate) struct OfferOptions {
     troubles: Vec<Troubles>,
     #[command(flatten)]
     layout: Layout,
-    /// With --offers: the release whose rules the nodes follow, such as 0.2. By default this one.
-    #[arg(long = "rules", value_name = "RELEASE", value_parser = version_of, requires = "offers")]
-    version: Option<u32>,
     /// With --offers: the seconds between two scheduled audits. Each run also ends with a requested one.
     #[arg(long, value_name = "SECONDS", default_value_t = 3_600, requires = "offers")]
     audit_every: u32,
@@ -53,7 +49,7 @@ pub(crate) struct OfferOptions {
 impl OfferOptions {
     /// One scene for each row. `is_calm` leaves out those with troubles.
     fn scenes(&self, seed: u64, is_calm: bool) -> Vec<Scene> {
-        let (seconds, version) = (self.minutes.max(1) * 60, self.version.unwrap_or(LATEST_KNOWN));
+        let seconds = self.minutes.max(1) * 60;
         // The yardstick knows one warehouse, and no pre-orders.
         let has_yardstick = !self.no_yardstick && self.layout == Layout::default();
         let mut scenes = Vec::new();
@@ -69,7 +65,6 @@ impl OfferOptions {
                         policy,
                         troubles,
                         layout: self.layout,
-                        version,
                         audit_every: self.audit_every,
                         is_plain: false,
                     };
@@ -80,14 +75,6 @@ impl OfferOptions {
         }
         scenes
     }
-}
-
-/// The version of commands of a release.
-fn version_of(name: &str) -> Result<u32, String> {
-    of_release(name).ok_or_else(|| {
-        let known: Vec<&str> = (FIRST..=LATEST_KNOWN).filter_map(release).collect();
-        format!("known are {}", known.join(", "))
-    })
 }
 
 /// Runs every combination, and prints a row for each. The error names the figures that were not reached.

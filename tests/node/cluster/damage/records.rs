@@ -13,12 +13,19 @@ use node::replica::history::{self, History};
 use state::command::Delivery;
 use state::command::origin::Lane;
 use state::ledger::{Movement, MovementKind};
-use state::machine::versions::LATEST_KNOWN;
 use testkit::unlocked;
 
 fn open(dir: &Path) -> Result<Inbox, DbError> {
     let bounds = InboxLimits { waiting_bytes: 1 << 30, keep_ms: 1 << 40, free_disk: 0 };
-    unlocked(|| Inbox::open(dir, 1, LATEST_KNOWN, bounds, Arc::new(NodeMetrics::new())))
+    unlocked(|| {
+        Inbox::open(
+            dir,
+            1,
+            state::machine::versions::LATEST_KNOWN,
+            bounds,
+            Arc::new(NodeMetrics::new()),
+        )
+    })
 }
 
 /// Opens the database directly.
@@ -139,7 +146,7 @@ fn a_damaged_line_of_the_history_is_an_error_and_not_its_end() {
     history.write(batch).unwrap();
     assert_eq!(history.of_sku("MUG", 3).flatten().count(), 3);
     drop(history);
-    for bytes in [huge(&[]), vec![codec::NEWEST_FORMAT + 1], Vec::new(), codec::encode(&7_u64)] {
+    for bytes in [huge(&[]), vec![codec::FORMAT + 1], Vec::new(), codec::encode(&7_u64)] {
         put(&dir, &key_of(2), &bytes);
         let history = unlocked(|| History::open(&dir)).unwrap();
         let read: Vec<bool> = history.of_sku("MUG", 3).map(|line| line.is_ok()).collect();
