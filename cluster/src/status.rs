@@ -84,6 +84,8 @@ pub struct PeerFailure {
     pub reason: String,
     /// True if one side refuses the certificate of the other.
     pub is_certificate: bool,
+    /// True if the peer runs another release. `reason` then says what to do.
+    pub is_other_release: bool,
 }
 
 impl NodeStatus {

@@ -226,7 +226,8 @@ impl AdminApi {
 
     /// Proposes a command and waits for the reply.
     async fn propose(&self, command: &Command) -> Result<(u64, Reply), Problem> {
-        let reply = self.member().propose(command, AGREEMENT).await?;
+        let reply = self.member().propose(command, AGREEMENT).await;
+        let reply = reply.map_err(|error| self.raft_problem(error))?;
         let decoded = codec::decode(&reply.bytes)
             .map_err(|error| Problem::internal(format!("the reply cannot be read: {error}")))?;
         Ok((reply.index, decoded))
@@ -257,8 +258,26 @@ impl AdminApi {
 
     /// Waits until this node's replica has applied everything that was committed before now.
     async fn barrier(&self) -> Result<(), Problem> {
-        self.raft.barrier(AGREEMENT).await?;
+        self.raft.barrier(AGREEMENT).await.map_err(|error| self.raft_problem(error))?;
         Ok(())
+    }
+
+    /// The problem of a failed proposal or barrier. It names the members of another release if they may be the cause.
+    fn raft_problem(&self, error: impl Into<Problem>) -> Problem {
+        let problem = error.into();
+        match cluster::members::release_obstacle(&self.raft.status()) {
+            Some(cause) if problem.is_passing() => problem.with_cause(&cause),
+            _ => problem,
+        }
+    }
+
+    /// Refuses a request that needs the channels and locations with which a cluster begins.
+    fn check_is_set_up(&self) -> Result<(), Problem> {
+        if self.read().state().data().seeded {
+            Ok(())
+        } else {
+            Err(Problem::not_begun("this server is not set up yet".into()))
+        }
     }
 }
 

@@ -14,8 +14,8 @@ use crate::http::{access, view};
 use crate::queue::endpoints::EndpointGroup;
 use crate::{AGREEMENT, AdminApi, Problem, random_id};
 use base::clock::now_ms;
+use config::Config;
 use config::stored::{SECRET_KEYS, SettingName, SettingValues};
-use config::{Config, Scope};
 use connectors::settings::without_secrets;
 use model::access::TokenDetails;
 use model::cluster::Confirmation;
@@ -91,9 +91,6 @@ async fn put(
     }
     let mut config = Box::new(Config::clone(&admin.config));
     config.put_stored(&name, &values).map_err(wrong)?;
-    if is_new_in_0_5(setting, &config) && admin.read().state().before_0_5() {
-        return Err(Problem::not_begun("this can be set once all members run release 0.5".into()));
-    }
     Box::pin(try_out(&admin, setting, &config)).await.map_err(wrong)?;
     if setting == SettingName::Backup && values != previous {
         admin.metrics.backup.progress().is_requested = true;
@@ -171,18 +168,6 @@ fn signing_secret() -> Result<String, Problem> {
     let mut key = [0_u8; 32];
     getrandom::fill(&mut key).map_err(|error| Problem::internal(error.to_string()))?;
     Ok(format!("whsec_{}", STANDARD.encode(key)))
-}
-
-/// Returns true if a node of release 0.4 could not use this setting of the config.
-fn is_new_in_0_5(setting: SettingName<'_>, config: &Config) -> bool {
-    match setting {
-        SettingName::Endpoint(_) | SettingName::Pictures => true,
-        SettingName::Token(own) => {
-            let mut tokens = config.admin.tokens.iter();
-            tokens.any(|token| token.name == own && token.scopes.contains(&Scope::Queue))
-        }
-        SettingName::Mail | SettingName::Backup | SettingName::Chat(_) => false,
-    }
 }
 
 fn check_not_in_file(admin: &AdminApi, name: &str) -> Result<(), Problem> {

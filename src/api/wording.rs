@@ -5,14 +5,12 @@ use std::fmt::Display;
 use base::text::grouped;
 
 /// Phrases without an error code that are stored, or shared with operators, and their wording in an alert.
-const ALERT_PHRASES: [(&str, &str); 10] = [
+const ALERT_PHRASES: [(&str, &str); 8] = [
     ("and the channel has no api", "and the shop has no API"),
     ("the channel is unknown", "the shop is unknown"),
     ("the channel is no ERP", "the shop is no ERP"),
     ("the channel had switched off", "the shop had switched off"),
     ("the channel can reach the nodes", "the shop can reach the servers"),
-    ("needs release 0.4 on all nodes", "needs release 0.4 on all servers"),
-    ("booked by itself once all nodes have", "recorded by itself once all servers have"),
     ("in the node's own network", "in the server's own network"),
     ("so the nodes need more memory", "so the servers need more memory"),
     ("this node may lack committed changes", "this server may lack recent changes"),

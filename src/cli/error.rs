@@ -56,7 +56,7 @@ impl CommandError {
 
 /// The format of errors. It comes from the raw arguments, because clap returns none of an invalid command line.
 ///
-/// Errors stay text with `--output json`, because scripts for release 0.4 read them.
+/// Errors stay text with `--output json`, because scripts read them.
 pub(super) fn requested_output(arguments: impl Iterator<Item = OsString>) -> Output {
     let mut flags = arguments.take_while(|argument| argument != "--");
     if flags.any(|flag| flag == "--json") { Output::Json } else { Output::Table }

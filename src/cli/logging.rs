@@ -79,41 +79,7 @@ pub(super) fn follow(log: &LogConfig) {
 
 fn filter(otherwise: &str) -> Option<EnvFilter> {
     let text = config::log_filter().unwrap_or_else(|| otherwise.into());
-    EnvFilter::try_new(with_moved_modules(&text)).ok()
-}
-
-/// Modules that log and have moved: the former path and the next one. Each release has a list, the oldest first. The
-/// first matching row of a list applies.
-const MOVED_MODULES: [&[(&str, &str)]; 2] = [
-    &[
-        ("stockraft::channel", "stockraft_connectors"),
-        ("stockraft::api", "stockraft_api"),
-        ("stockraft::config", "stockraft_config"),
-        ("stockraft::node", "stockraft_server"),
-        ("stockraft::", "stockraft_node::"),
-    ],
-    &[
-        ("stockraft_api::access", "stockraft_api::http::access"),
-        ("stockraft_api::cluster_api", "stockraft_api::cluster::members"),
-        ("stockraft_api::connect", "stockraft_api::channels::connect"),
-        ("stockraft_api::export", "stockraft_api::stock::export"),
-        ("stockraft_api::joining", "stockraft_api::cluster::joining"),
-        ("stockraft_api::messages", "stockraft_api::queue::messages"),
-        ("stockraft_api::problem", "stockraft_api::http::problem"),
-        ("stockraft_api::propose", "stockraft_api::http::propose"),
-    ],
-];
-
-/// Adds today's paths to a filter that names modules as an earlier release did.
-fn with_moved_modules(filter: &str) -> String {
-    MOVED_MODULES.iter().fold(filter.to_owned(), |filter, moves| {
-        let moved = filter.split(',').filter_map(|directive| {
-            moves.iter().find_map(|(previous, next)| {
-                Some(format!("{next}{}", directive.trim().strip_prefix(previous)?))
-            })
-        });
-        moved.fold(filter.clone(), |all, directive| format!("{all},{directive}"))
-    })
+    EnvFilter::try_new(text).ok()
 }
 
 fn is_json(otherwise: LogFormat) -> bool {
@@ -182,31 +148,5 @@ impl Visit for LogFields {
 
     fn record_f64(&mut self, field: &Field, value: f64) {
         self.add(field, value);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    // An operator's filter would silently stop to match when a module moves to another crate.
-    #[test]
-    fn a_filter_of_an_earlier_release_names_the_same_modules() {
-        assert_eq!(with_moved_modules("warn,stockraft=debug"), "warn,stockraft=debug");
-        for (former, today) in [
-            ("stockraft::push=debug", "stockraft_node::push=debug"),
-            ("stockraft::channel::odoo=trace", "stockraft_connectors::odoo=trace"),
-            (
-                "stockraft::api::access=off",
-                "stockraft_api::access=off,stockraft_api::http::access=off",
-            ),
-            ("stockraft::api=off", "stockraft_api=off"),
-            ("stockraft::node::parts", "stockraft_server::parts"),
-        ] {
-            assert_eq!(
-                with_moved_modules(&format!("warn,{former}")),
-                format!("warn,{former},{today}")
-            );
-        }
     }
 }

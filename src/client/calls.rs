@@ -39,9 +39,7 @@ use model::feeds::{FeedDefinition, FeedDetails, FeedResult};
 use model::joining::{InvitationList, InvitationRequest, JoinRequest, NewInvitation, NodeGrant};
 use model::locations::{LocationDetails, LocationEdit};
 use model::manage::{ChannelEdit, CloseRequest, LiveChannel, MissingChannels, RemovalProgress};
-use model::mapping::{
-    KitDetails, ListedName, Listings, MergeRequest, RenameRequest, SavedListings, SkuDefinition,
-};
+use model::mapping::{KitDetails, ListedName, MergeRequest, RenameRequest, SkuDefinition};
 use model::movements::{MovementDetails, MovementResults, MovementsRequest};
 use model::orders::{
     OrderClosing, OrderDetails, OrderSummary, OrderWay, ReturnDetails, ReturnRequest,
@@ -256,7 +254,6 @@ operations! {
     POST "/v1/channels/{channel}/unlink" unlink_listings(channel: &str) body: &Unlinks => CatalogueDetails;
     GET "/v1/kits" list_kits() => ListPage<KitDetails>;
     GET "/v1/listings" list_listings() => ListPage<ListedName>;
-    POST "/v1/listings" post_listings() body: &Listings => SavedListings;
     GET "/v1/skus/{sku}" get_sku(sku: &str) => SkuDefinition;
     PUT "/v1/skus/{sku}" put_sku(sku: &str) body: &SkuDefinition => SkuDefinition;
     POST "/v1/skus/{sku}/archive" archive_sku(sku: &str) => StockDetails;

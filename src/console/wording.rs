@@ -4,16 +4,9 @@
 
 /// Phrases of the API, and their wording. Only whole phrases match, so names stay as they are.
 const PHRASES: &[(&str, &str)] = &[
-    ("not all nodes know ", "not all servers support "),
-    ("not all nodes can close a channel", "not all servers can close a shop"),
-    ("not all nodes can rename", "not all servers can rename"),
     ("a node holds \"", "a server holds \""),
     ("until the nodes have returned them", "until the servers have returned them"),
     ("a cluster has at most", "you can have at most"),
-    (
-        "once the cluster is founded, and all its servers run",
-        "once all servers are set up, and run",
-    ),
     ("too many channels, policies or", "too many shops, rules or"),
     ("too many channels", "too many shops"),
     ("the location of a channel cannot", "the location of a shop cannot"),

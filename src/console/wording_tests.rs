@@ -91,7 +91,7 @@ fn errors_of_connections_have_codes() {
     );
 }
 
-// A node of another release has other codes, or none.
+// An error may have no code, or one whose parameters are missing.
 #[test]
 fn an_error_without_a_known_code_keeps_its_text() {
     let text = errors::sku_exists("MUG");
@@ -114,9 +114,5 @@ fn only_a_whole_key_is_labelled() {
 // These refusals have no code, and a SKU may contain an operator's term.
 #[test]
 fn a_stored_refusal_names_servers() {
-    assert_eq!(
-        labelled("Not all nodes know stocktakes yet."),
-        "Not all servers support stocktakes yet."
-    );
     assert_eq!(labelled("a node holds \"mesh node\""), "a server holds \"mesh node\"");
 }

@@ -38,7 +38,7 @@ pub struct AttentionList {
     pub covered: Vec<AttentionItem>,
     /// The mail and the chats in this node's config.
     pub recipients: Vec<RecipientDetails>,
-    /// True while no message is sent, because a member may still run release 0.2.
+    /// Always false.
     pub awaits_upgrade: bool,
     /// All items that are snoozed or dismissed.
     #[serde(default)]

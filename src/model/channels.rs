@@ -411,7 +411,7 @@ pub struct StockDifference {
     pub status: OpenEnum<DifferenceStatus>,
     /// The likely cause, with its fix.
     pub cause: String,
-    /// The change of the ledger's units once the ERP becomes their master, after connecting or the switch to 0.5.
+    /// The change of the ledger's units once the ERP becomes their master.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<i64>,
     /// The id of its drift, if one is listed.

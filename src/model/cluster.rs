@@ -10,14 +10,14 @@ use crate::{OpenEnum, named_enum};
 pub struct ClusterStatus {
     pub id: u64,
     pub region: String,
-    /// The random id of the cluster. Each restore makes a new one. Null until all members run release 0.4.
+    /// The random id of the cluster. Each restore makes a new one. Null until the cluster is set up.
     pub cluster_id: Option<String>,
     /// The id of the cluster from whose backup this one was restored.
     pub restored_from: Option<String>,
     /// True for a restored copy, which changes nothing outside until it is activated.
     #[serde(default)]
     pub is_copy: bool,
-    /// The time by the clock of this node's machine. Releases before 0.4 do not send it.
+    /// The time by the clock of this node's machine.
     pub machine_time: Option<String>,
     /// `leader`, `follower`, `candidate`, `learner` or `uninitialised`.
     #[schema(value_type = String)]
@@ -28,10 +28,10 @@ pub struct ClusterStatus {
     pub committed: Option<u64>,
     pub applied: Option<u64>,
     pub snapshot: Option<u64>,
-    /// The version of this node's program, such as `0.3.0`. A node of release 0.2 does not send it.
+    /// The version of this node's program, such as `0.6.0`.
     #[schema(nullable = false)]
     pub version: Option<String>,
-    /// Version of the commands that the cluster uses. It rises automatically once all members know a later one.
+    /// Version of the commands that the cluster uses. Each release has its own.
     pub command_version: u32,
     pub members: Vec<MemberView>,
     /// Log index of the last command in this node's state, to which `digest` belongs.
@@ -84,9 +84,9 @@ pub struct MemberView {
     pub reachable: bool,
     /// Why this node does not reach the member, such as a certificate that one of them refuses.
     pub failure: Option<String>,
-    /// Latest version of commands that its release knows, as it last reported.
+    /// Version of its commands; 0 if it runs another release than this node.
     pub command_version: u32,
-    /// The release that `command_version` stands for, such as `0.3`; null if it is later than this node's.
+    /// Its release, such as `0.6`; null if this node has found that it runs another one.
     pub release: Option<String>,
 }
 
@@ -269,7 +269,7 @@ pub struct BackupStatus {
 #[derive(Deserialize, Serialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct BackupQuery {
-    /// Compresses the file with gzip, once all members run release 0.5. Unpack it before `POST /cluster/restore`.
+    /// Compresses the file with gzip. Unpack it before `POST /cluster/restore`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub compress: bool,
 }

@@ -47,7 +47,7 @@ pub struct DocumentQuery {
 pub struct DocumentDetails {
     /// Empty for movements that named none.
     pub reference: String,
-    /// A reference of release 0.4 may be `unknown` until the upgrade is complete.
+    /// A reference of release 0.4 may be `unknown` for a moment after the upgrade.
     #[schema(value_type = String)]
     pub kind: OpenEnum<DocumentType>,
     #[schema(value_type = String)]

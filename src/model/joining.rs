@@ -14,7 +14,7 @@ pub struct InvitationRequest {
 /// An invitation for one node.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct NewInvitation {
-    /// Its id in the list of invitations. Null while a member runs a release before 0.4.
+    /// Its id in the list of invitations.
     pub id: Option<String>,
     /// The word for `stockraft join`. Whoever has it gets the cluster's keys, tokens and data.
     pub token: String,

@@ -90,7 +90,7 @@ pub struct RemovalProgress {
 pub struct LiveChannel {
     #[serde(flatten)]
     pub channel: ChannelDetails,
-    /// The id of the change. Null for a dry run, if the channel was live before, and while a member may run release 0.2.
+    /// The id of the change. Null for a dry run, and if the channel was live before.
     pub change: Option<u64>,
     /// Null if the channel was live before.
     pub preview: Option<LivePreview>,

@@ -62,7 +62,7 @@ pub struct MovementDetails {
     pub available: i64,
     /// Its hash in the chain: SHA-256 of the previous hash and this movement.
     pub hash: String,
-    /// The token or channel that recorded it. Null if the cluster did so by itself, or if it was recorded while a member ran release 0.2.
+    /// The token or channel that recorded it. Null if the cluster did so by itself, or if release 0.2 recorded it.
     pub booked_by: Option<BookedBy>,
 }
 

@@ -88,7 +88,7 @@ pub struct StockDetails {
 }
 
 impl StockDetails {
-    /// The units that can be sold. A node of release 0.3 counts all locations.
+    /// The units that can be sold.
     #[must_use]
     pub fn for_sale(&self) -> i64 {
         self.sellable.unwrap_or(self.total.available)

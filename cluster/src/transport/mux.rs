@@ -172,8 +172,11 @@ fn record(peer_failure: &mut Option<PeerFailure>, error: &io::Error) -> bool {
         return false;
     }
     let is_certificate = rejection.is_some();
-    let failure =
-        PeerFailure { reason: rejection.unwrap_or_else(|| error.to_string()), is_certificate };
+    let failure = PeerFailure {
+        reason: rejection.unwrap_or_else(|| error.to_string()),
+        is_certificate,
+        is_other_release: false,
+    };
     peer_failure.replace(failure.clone()) != Some(failure)
 }
 

@@ -20,9 +20,6 @@ pub(crate) async fn bind(
     creator: &str,
     invitation: CredentialId,
 ) -> Result<(), Problem> {
-    if admin.read().state().before_0_5() {
-        return Ok(());
-    }
     let hash = admin.config.file_token(creator).and_then(|token| fingerprint(&invitation, token));
     let token = hash.map(|fingerprint| FileToken { node: admin.config.node.id, fingerprint });
     commit(admin, Some(creator), AccessRequest::Created(invitation, token)).await

@@ -64,9 +64,6 @@ pub(crate) async fn commit(
     token: Option<&str>,
     request: AccessRequest,
 ) -> Result<(), Problem> {
-    if admin.read().state().before_0_5() {
-        return Err(Problem::not_begun("this works once all members run release 0.5".into()));
-    }
     let requester = Requester { idempotency: None, token };
     Box::pin(admin.submit_as(requester, ApiRequest::Access(request))).await.map(drop)
 }

@@ -37,7 +37,7 @@ impl LiveNodes {
     fn is_cut_off(&self, attention: &Attention, channel: &str) -> bool {
         let errors = |node: NodeId| attention.errors.get(&node).into_iter().flatten();
         let cannot_store = |node: NodeId| {
-            let mut conditions = errors(node).filter_map(reports::typed);
+            let mut conditions = errors(node).filter_map(reports::condition);
             conditions.any(|error| matches!(error.code, Code::InboxRefuses | Code::DiskHangs))
         };
         let subject = NodeErrorSubject::Orders(channel.into());
@@ -104,9 +104,6 @@ pub(super) async fn watch(admin: &AdminApi) {
 /// The event that brings the committed channels up to date.
 fn news(admin: &AdminApi, nodes: &LiveNodes, is_takeover: bool) -> Option<AttentionEvent> {
     let replica = admin.read();
-    if replica.state().before_0_5() {
-        return None;
-    }
     let data = replica.state().data();
     let committed = &data.attention.cut_off;
     let names = data.channels.keys().filter(|&name| {
@@ -123,7 +120,7 @@ mod tests {
     // The last report of a dead node would stop raises forever, and its healthy disk would allow them.
     #[test]
     fn only_live_nodes_decide_whether_a_channel_is_cut_off() {
-        let full = reports::stored(&Condition::inbox_refuses("eu"), true);
+        let full = reports::stored(&Condition::inbox_refuses("eu"));
         let errors = [(1, vec![full]), (2, vec![signal("a")])].into();
         let attention = Attention { errors, ..Attention::default() };
         for (members, expected) in

@@ -12,7 +12,6 @@ use state::limits::{MINUTE_MS, NODE_FAULTS_MAX};
 use state::notices::attention::{AttentionEvent, NodeErrorSubject, ReportedError};
 use state::{Command, Data, Millis};
 
-use super::servers::server;
 use super::{cut_off, local, reports};
 use crate::AdminApi;
 use base::clock::now_ms;
@@ -46,13 +45,10 @@ pub(super) fn reported(
         .iter()
         .filter(|member_status| member_status.reachable && member_status.member.id != status.id)
     {
-        let (node, server) = (peer.member.id, server(peer.member.id, &peer.member.region));
+        let node = peer.member.id;
         let errors = data.attention.errors.get(&node).into_iter().flatten();
         let errors = errors.filter(|error| channel_of(error) == channel);
-        by_node.insert(
-            node,
-            errors.filter_map(|error| reports::condition(error, node, &server)).collect(),
-        );
+        by_node.insert(node, errors.filter_map(reports::condition).collect());
     }
     by_node.into_values().flatten().collect()
 }
@@ -153,7 +149,7 @@ pub(super) async fn report(admin: &AdminApi) {
     let committed =
         admin.read().state().data().attention.errors.get(&admin.config.node.id).cloned();
     let now = now_ms();
-    for condition in committed.iter().flatten().filter_map(reports::typed) {
+    for condition in committed.iter().flatten().filter_map(reports::condition) {
         let until = if condition.subject.channel.is_some() { now + START_MS } else { 0 };
         let (key, watched) = (
             (condition.code, condition.key()),
@@ -224,19 +220,15 @@ impl ErrorWatch<'_> {
     /// The event that brings the committed faults up to date. The leader also drops those of former members.
     fn news(&self, status: &NodeStatus, lasting: &[Condition]) -> Option<AttentionEvent> {
         let replica = self.admin.read();
-        let state = Some(replica.state()).filter(|state| !state.before_0_3())?;
-        let all = &state.data().attention.errors;
+        let data = Some(replica.state().data()).filter(|data| data.seeded)?;
+        let all = &data.attention.errors;
         let committed = all.get(&status.id).map_or(&[][..], Vec::as_slice);
-        let has_codes = !state.before_0_4();
-        let mut errors = Vec::new();
-        if !state.before_0_5() {
-            errors.extend(self.admin.metrics.handover.stored());
-            errors.extend(cut_off::signals(self.admin, state.data()));
-        }
-        errors.extend(lasting.iter().map(|condition| reports::stored(condition, has_codes)));
+        let mut errors = Vec::from_iter(self.admin.metrics.handover.stored());
+        errors.extend(cut_off::signals(self.admin, data));
+        errors.extend(lasting.iter().map(reports::stored));
         errors.truncate(NODE_FAULTS_MAX);
         let key = |error: &ReportedError| {
-            let condition = reports::condition(error, status.id, "");
+            let condition = reports::condition(error);
             (error.subject.clone(), condition.map(|condition| (condition.code, condition.key())))
         };
         let is_reworded = committed != errors && self.now >= self.committed_at + REWORD_MS;

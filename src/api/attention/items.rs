@@ -104,7 +104,7 @@ pub(crate) fn item(condition: Condition) -> AttentionItem {
         action: code.spec().action.into(),
         version: version.to_string(),
         hidden: None,
-        // It stays if a node of another release has reported too few parameters.
+        // It stays if a stored fault has too few parameters.
         text: code.name().into(),
         cure: String::new(),
         cure_codes: Vec::new(),
@@ -264,7 +264,7 @@ mod tests {
         );
     }
 
-    // A command of this release also talks to earlier and later nodes.
+    // A command also talks to nodes of later releases.
     #[test]
     fn an_unknown_code_keeps_the_sentence_of_the_api() {
         for more in ["", r#","code":"flood""#, r#","code":"oversold""#] {

@@ -8,8 +8,6 @@ use state::{Data, Id, State};
 
 use super::findings::Findings;
 use super::items::{examples, product};
-use crate::AdminApi;
-use crate::channels::erp::upgrade_change;
 use model::conditions::Condition;
 
 /// The SKU of each affected level, by ERP.
@@ -47,23 +45,5 @@ pub(super) fn unrecorded_shipments(found: &mut Findings, data: &Data) {
         // As a parameter, each further product would end a dismissal.
         let products = examples(skus.iter().map(|sku| product(data, sku)));
         found.add(Condition::erp_lacks_shipments(erp).reason(products));
-    }
-}
-
-/// Lists the ERPs whose levels will change at the switch to 0.5.
-pub(super) fn coming_changes(found: &mut Findings, admin: &AdminApi, data: &Data) {
-    let mut levels = Levels::new();
-    for (sku, stock) in data.stock.iter() {
-        for (location, level) in stock.levels.iter() {
-            if upgrade_change(admin, sku, &location, &level).is_some()
-                && let Some(compared) = level.compared
-            {
-                levels.entry(compared.channel).or_default().push(sku);
-            }
-        }
-    }
-    for (erp, skus) in levels {
-        let products = examples(skus.iter().map(|sku| product(data, sku)));
-        found.add(Condition::erp_will_replace(erp, skus.len(), products));
     }
 }

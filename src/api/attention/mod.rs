@@ -112,7 +112,7 @@ pub(crate) async fn make(
     let (status, cache) = (admin.raft.status(), Arc::clone(&admin.attention.0));
     let standing = local::standing_of_node(admin);
     // The derived lists are no part of a frozen state, so they are read under the lock.
-    let (mut found, short, [open, one_sided], recipients, awaits_upgrade) = {
+    let (mut found, short, [open, one_sided], recipients) = {
         let replica = admin.read();
         let (state, data) = (replica.state(), replica.state().data());
         let recipients = notify::details(&admin.config.notify, &data.attention);
@@ -133,15 +133,13 @@ pub(crate) async fn make(
         orders::deliveries(&mut found, state);
         orders::differing(&mut found, state);
         let short: Vec<_> = state.short().iter().cloned().collect();
-        let awaits_upgrade = data.seeded && state.before_0_3();
         let ranks = [orders::open_ranks(state), orders::one_sided_ranks(state)];
-        (found, short, ranks, recipients, awaits_upgrade)
+        (found, short, ranks, recipients)
     };
     let (live, warehouses) = (admin.clone(), crate::channels::erp::warehouses(admin));
     let mut views = audits::overview::views(admin, admin.read().state());
     views.retain(|view| channel.is_none() || view.channel.as_deref() == channel);
     let verification = Some(audits::overview::overview(&views).verification);
-    let awaits_masters = admin.read().state().before_0_5();
     let made = admin.read_state(move |frozen, history| {
         let data = &frozen.data;
         let traced = cache.oversold.lock().list(&mut found, &live, data, history, &short);
@@ -151,9 +149,6 @@ pub(crate) async fn make(
         orders::one_sided(&mut found, data, &one_sided);
         drifts::list(&mut found, data);
         masters::unrecorded_shipments(&mut found, data);
-        if awaits_masters {
-            masters::coming_changes(&mut found, &live, data);
-        }
         goods::list(&mut found, data, &warehouses);
         audits::conditions::list(&mut found, data, &views);
         Ok((found, covered, letters::sort(data)))
@@ -161,7 +156,7 @@ pub(crate) async fn make(
     let (mut found, covered, letters) = made.await?;
     found.failures.clone_from(&admin.attention.0.failures.lock());
     letters::list(&mut found, admin.read().state(), &letters);
-    Ok(AttentionList { covered, recipients, awaits_upgrade, verification, ..found.into_list() })
+    Ok(AttentionList { covered, recipients, verification, ..found.into_list() })
 }
 
 /// The part of the list that is about the sync of a channel. It is cheap enough for each request for the channel.

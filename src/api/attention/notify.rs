@@ -212,7 +212,7 @@ async fn lead(
     status: &NodeStatus,
     senders: &mut [Sender<'_>],
 ) -> Result<(), Problem> {
-    let is_leader = status.role == Role::Leader && !admin.read().state().before_0_3();
+    let is_leader = status.role == Role::Leader && admin.read().state().data().seeded;
     for sender in &mut *senders {
         sender.has_reported_outage = false;
         sender.commit_sent().await?;
@@ -308,9 +308,7 @@ impl<'a> Sender<'a> {
         };
         let (admin, name) = (self.admin, self.target.name());
         let due = recipient.digest_at.map_or(Ok(0), |last| config::cron::next(schedule, last));
-        if !due.is_ok_and(|due| due.max(self.retry_at) <= now_ms())
-            || admin.read().state().before_0_4()
-        {
+        if !due.is_ok_and(|due| due.max(self.retry_at) <= now_ms()) {
             return Ok(());
         }
         let live = admin.clone();

@@ -36,10 +36,7 @@ pub(super) fn deadline(admin: &AdminApi, data: &Data, name: &str) -> Duration {
 
 /// Returns true if a condition says why no push succeeds.
 pub(super) const fn explains_backlog(condition: &Condition) -> bool {
-    matches!(
-        condition.code,
-        Code::PushesFailing | Code::PushesLimited | Code::SomePushesFailing | Code::OtherCallFault
-    )
+    matches!(condition.code, Code::PushesFailing | Code::PushesLimited | Code::SomePushesFailing)
 }
 
 impl<'a> ShopCheck<'a> {

@@ -9,7 +9,7 @@ use state::{Data, State};
 use super::findings::Findings;
 use super::items::named;
 use crate::AdminApi;
-use crate::cluster::rotation;
+use crate::cluster::{members::of_other_release, rotation};
 use model::attention::RecipientDetails;
 use model::conditions::Condition;
 
@@ -26,21 +26,22 @@ pub(super) fn server(id: u64, region: &str) -> String {
 /// Lists the reason why this node can record nothing.
 pub(super) fn alarm(found: &mut Findings, status: &NodeStatus, data: &Data) {
     let (reached, voters) = status.voters_reached();
+    let others = of_other_release(status).unwrap_or_default();
     let condition = if status.removed {
         Condition::node_removed()
     } else if status.role == Role::Uninitialised || !data.seeded {
         Condition::no_cluster()
     } else if !status.has_majority() {
-        Condition::no_majority(reached, voters)
+        Condition::no_majority(reached, voters, others)
     } else if !status.reaches_leader() {
-        Condition::no_leader()
+        Condition::no_leader(others)
     } else {
         return;
     };
     found.add(condition.keyed(status.id));
 }
 
-/// Lists the members that are gone, far behind, or not upgraded, and says if they form a copy.
+/// Lists the members that are gone, far behind, or of another release, and says if they form a copy.
 pub(super) fn members(found: &mut Findings, status: &NodeStatus, data: &Data) {
     if data.identity.copy_of.is_some() {
         found.add(Condition::restored_copy());
@@ -58,6 +59,9 @@ pub(super) fn members(found: &mut Findings, status: &NodeStatus, data: &Data) {
             let is_last = member_status.voter && reached == voters / 2 + 1;
             let needed = if is_last { reached.to_string() } else { String::new() };
             let condition = match &member_status.failure {
+                Some(failure) if failure.is_other_release => {
+                    Condition::upgrade_pending(server, needed)
+                }
                 Some(failure) if failure.is_certificate => {
                     Condition::member_certificate(server, needed)
                 }
@@ -70,10 +74,6 @@ pub(super) fn members(found: &mut Findings, status: &NodeStatus, data: &Data) {
             );
         } else if member_status.lag.is_some_and(|lag| lag > LAG_MAX) {
             found.add(Condition::member_behind(server).keyed(format!("{id}/behind")));
-        }
-        let newest = data.versions.of(status.id);
-        if data.versions.of(id).max(data.versions.in_use()) < newest {
-            found.add(Condition::upgrade_pending());
         }
     }
 }

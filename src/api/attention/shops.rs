@@ -71,8 +71,8 @@ pub(super) fn list(
     if let Some(restored) = data.awaits_orders() {
         let shops: Vec<&str> = restored.awaited.iter().map(String::as_str).collect();
         let until = data.restore_deadline().map(rfc3339).unwrap_or_default();
-        let awaited = if state.before_0_5() { None } else { shops.first().copied() };
-        let condition = Condition::restored(shops.join(", "), until, awaited.unwrap_or_default());
+        let awaited = shops.first().copied().unwrap_or_default();
+        let condition = Condition::restored(shops.join(", "), until, awaited);
         found.add(condition.keyed("/restored").since(restored.at));
     }
 }

@@ -43,7 +43,7 @@ pub(crate) async fn run(admin: &AdminApi) {
     loop {
         sleep(CHECK_INTERVAL).await;
         if admin.raft.status().role == Role::Leader
-            && !admin.read().state().before_0_4()
+            && admin.read().state().data().seeded
             && let Err(problem) = step(admin, &mut follow_up_at).await
         {
             tracing::warn!(?problem, "the ledger could not be audited");
@@ -122,12 +122,9 @@ async fn collect_findings(admin: &AdminApi) -> Result<Findings, Problem> {
         let open: Vec<u64> = replica.state().order_index().ranks(OrderSet::Open, None).collect();
         (replica.state().data().clone(), open, replica.history())
     };
-    let has_masters = !admin.read().state().before_0_5();
     let found = base::task::blocking(move || -> Result<Findings, HistoryError> {
         let mut findings = compare(&data, &open, &history)?;
-        if has_masters {
-            findings.extend(compare_with_masters(&data, &history)?);
-        }
+        findings.extend(compare_with_masters(&data, &history)?);
         Ok(findings)
     });
     found.await?.map_err(|error| Problem::internal(error.to_string()))

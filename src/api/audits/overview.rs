@@ -54,7 +54,7 @@ pub(crate) fn views(admin: &AdminApi, state: &State) -> Vec<AuditView> {
     let differing = masters::differing_listings(data);
     let view = |channel: Option<&str>, every: Millis, since: Millis| {
         let audit = data.audits.of(channel);
-        let is_scheduled = every > 0 && !state.before_0_4();
+        let is_scheduled = every > 0 && data.seeded;
         let due_at =
             is_scheduled.then(|| due_at(&audit, every).unwrap_or(data.audits.since).max(since));
         let (status, channel) = (status(&audit, due_at, now), channel.map(Into::into));

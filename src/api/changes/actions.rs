@@ -1,6 +1,4 @@
 //! The header `Change-Key`, which makes requests one change that can be undone.
-//!
-//! It is a header because nodes of earlier releases refuse unknown parameters.
 
 use axum::http::HeaderMap;
 use state::changes::ActionRequest;
@@ -20,7 +18,7 @@ pub(super) fn hashed(token: Option<&str>, key: &str) -> Key {
 }
 
 impl AdminApi {
-    /// The hash of a request's change key. The key is ignored while a member may run release 0.4.
+    /// The hash of a request's change key. The key is ignored until the cluster is set up.
     pub(crate) fn action_key(&self, headers: &HeaderMap) -> Result<Option<Key>, Problem> {
         let Some(value) = headers.get(CHANGE_KEY) else { return Ok(None) };
         let text = value.to_str().ok().filter(|text| (1..=NAME_LEN_MAX).contains(&text.len()));
@@ -28,7 +26,7 @@ impl AdminApi {
             Problem::bad_request(format!("Change-Key: 1 to {NAME_LEN_MAX} printable characters"))
         })?;
         let key = hashed(requester(headers, &[])?.token, text);
-        Ok((!self.read().state().before_0_5()).then_some(key))
+        Ok(self.read().state().data().seeded.then_some(key))
     }
 
     /// Changes the settings of a SKU, as a change if the request has a change key.

@@ -99,9 +99,6 @@ async fn commit_note(admin: AdminApi, token: Option<String>, key: Key, note: Act
 
 /// Notes a new password. It is set by a sign-in, which has neither a token nor a change key.
 pub(crate) async fn note_password(admin: &AdminApi, person: &str) {
-    if admin.read().state().before_0_5() {
-        return;
-    }
     let Ok(id) = crate::random_id() else { return };
     let name = action_name("Set the password of", person);
     let note = ActionRequest::Note(ChangeKind::Administration, name, Permanence::Credentials);

@@ -184,10 +184,6 @@ async fn go_live(
         return Ok(Some((None, preview)));
     }
     admin.activate(model::cluster::Activation::default()).await?;
-    if admin.read().state().before_0_3() {
-        admin.change(&command).await?;
-        return Ok(Some((None, preview)));
-    }
     let header = ChangeHeader {
         kind: ChangeKind::Live,
         name: name.into(),

@@ -85,13 +85,6 @@ pub(super) fn rejection(reply: Reply) -> Result<Reply, Problem> {
 }
 
 impl AdminApi {
-    /// Responds as release 0.2 does, while a member may still run that.
-    pub(super) fn check_has_changes(&self) -> Result<(), Problem> {
-        let reason = "changes and feeds exist once the cluster is founded, and all its servers run release 0.3";
-        let has_them = !self.read().state().before_0_3();
-        if has_them { Ok(()) } else { Err(Problem::missing(reason.into())) }
-    }
-
     /// Commits a step, and waits until this node has applied it.
     pub(super) async fn step(
         &self,
@@ -167,7 +160,7 @@ pub(crate) fn find(data: &Data, id: &str, token: Option<&str>) -> Result<ChangeD
     let changes = data.changes.by_id();
     let by_number = || changes.get_key_value(&id.parse().ok()?);
     let is_idle = |change: &Change| change.header.feed.is_some() && change.header.is_idle;
-    // Scripts for release 0.4 rely on `last` to skip single commands. Actions on documents are receipts, which it includes.
+    // Scripts rely on `last` to skip single commands. Actions on documents are receipts, which it includes.
     let is_single = |change: &Change| {
         change.header.action.is_some() && change.header.kind != ChangeKind::Receipt
     };
@@ -196,14 +189,12 @@ fn find_for(admin: &AdminApi, id: &str, asker: &TokenDetails) -> Result<ChangeDe
 
 /// The changes of the last 90 days, newest first. Those of the kind `administration` need the scope `admin`.
 #[utoipa::path(get, path = "/v1/changes", operation_id = "list_changes", tag = "changes", params(Paging),
-    responses((status = 200, body = ListPage<ChangeDetails>),
-        (status = 404, description = "A member may still run release 0.2", body = Problem)))]
+    responses((status = 200, body = ListPage<ChangeDetails>)))]
 pub(super) async fn list(
     State(admin): State<AdminApi>,
     Extension(asker): Extension<TokenDetails>,
     Query(paging): Query<Paging>,
 ) -> Result<Json<ListPage<ChangeDetails>>, Problem> {
-    admin.check_has_changes()?;
     let before = paging.cursor.as_deref().map_or(Ok(u64::MAX), str::parse);
     let before = before.map_err(|_| view::no_cursor())?;
     let replica = admin.read();

@@ -98,16 +98,7 @@ pub(crate) async fn put_policies(
     Json(request): Json<NewPolicies>,
 ) -> Result<Json<Policies>, Problem> {
     let NewPolicies { policies, version: replaces, .. } = request;
-    // The log would reject it too, but only after a preview has promised the change.
-    if policies.iter().any(|policy| !policy.skus.is_empty()) && admin.read().state().before_0_5() {
-        let reason = "a rule for selected products works once all servers run release 0.5";
-        return Err(Problem::not_begun(reason.into()));
-    }
     let rules = policies.iter().map(Into::into).collect();
-    if !dry_run && admin.read().state().before_0_3() {
-        admin.commit(&Command::PutPolicies { policies: rules, replaces }).await?;
-        return admin.policies().await.map(Json);
-    }
     let done = imports::policies(&admin, &headers, rules, replaces, dry_run).await?;
     let mut response = admin.policies().await?;
     if dry_run {

@@ -187,11 +187,8 @@ pub(crate) async fn list(
 /// Reads the listing of a drift again, so that the state can refuse a number that the channel no longer shows.
 async fn reread(admin: &AdminApi, key: &ListingKey, sku: &Id) -> Result<(), Problem> {
     let (channel, name) = (key.channel().to_string(), key.name(sku).to_string());
-    let is_read = |state: &state::State| {
-        let channel = state.data().channels.get(&channel);
-        channel.is_some_and(|channel| channel.definition.pushes) && !state.before_0_3()
-    };
-    if !is_read(admin.read().state()) {
+    let is_pushed = |channel: &state::channel::Channel| channel.definition.pushes;
+    if !admin.read().state().data().channels.get(&channel).is_some_and(is_pushed) {
         return Ok(());
     }
     // The next result may be that of a call from before this request.

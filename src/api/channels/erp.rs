@@ -90,12 +90,7 @@ pub(super) fn drift_cause(level: &Level, compared: &Comparison, units: i64) -> S
 
 /// The change of a level when an ERP becomes its master, unless that is none.
 /// Only the live state has the index that finds its pending shipments.
-pub(crate) fn upgrade_change(
-    admin: &AdminApi,
-    sku: &str,
-    location: &str,
-    level: &Level,
-) -> Option<i64> {
+fn first_reading_change(admin: &AdminApi, sku: &str, location: &str, level: &Level) -> Option<i64> {
     level.compared.as_ref().filter(|compared| compared.difference() != 0)?;
     admin.read().state().first_reading_change(sku, location)
 }
@@ -207,7 +202,7 @@ fn difference(
             since: rfc3339(since),
             status: status.into(),
             cause,
-            change: upgrade_change(admin, sku, location, level),
+            change: first_reading_change(admin, sku, location, level),
             drift: data.drifts.by_listing().get(&id).map(|drift| drift.number.to_string()),
         }
     };

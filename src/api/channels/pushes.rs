@@ -210,14 +210,9 @@ fn release_time(request: &PushRequest) -> Result<Option<Millis>, String> {
     }
 }
 
-/// Refuses a release that an earlier node cannot apply, or that covers units which nobody has seen yet.
+/// Refuses a release that covers units which nobody has seen yet.
 async fn check_release(admin: &AdminApi, through: Millis) -> Result<(), Problem> {
     admin.barrier().await?;
-    if admin.read().state().before_0_5() {
-        return Err(Problem::not_begun(
-            "a wait can be ended once all members run release 0.5".into(),
-        ));
-    }
     if through > admin.read().state().data().now {
         let reason = "this is later than any reading. Send `since` of an entry in `off_sale`";
         return Err(Problem::unprocessable("invalid_body", reason).at("release_through"));

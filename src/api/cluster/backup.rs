@@ -130,10 +130,10 @@ pub(crate) async fn activate(
 }
 
 impl AdminApi {
-    /// Returns true if a restore needs a recovery key that nobody has saved. Release 0.4 records that only after a rotation.
+    /// Returns true if a restore needs a recovery key that nobody has saved.
     pub(crate) fn has_unsaved_key(&self, state: &state::State) -> bool {
         let data = state.data();
-        let is_unsaved = !state.before_0_5() && !self.vault.keys.unsaved(data).is_empty();
+        let is_unsaved = !self.vault.keys.unsaved(data).is_empty();
         (is_unsaved || data.trust.awaits_export) && all_sealed(data).next().is_some()
     }
 

@@ -11,6 +11,7 @@ use cluster::Role;
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use super::members::release_obstacle;
 use crate::{AdminApi, Problem, attention};
 use config::Ack;
 use model::attention::AttentionList;
@@ -132,6 +133,9 @@ pub(crate) fn obstacles(admin: &AdminApi, needs_leader: bool) -> Vec<Obstacle> {
                 );
             }
             Some(_) => {}
+        }
+        if let Some(reason) = release_obstacle(&status) {
+            add(ObstacleCause::Cluster, reason);
         }
     }
     if let Some(status) = admin.tls.public_status().filter(|status| status.is_refused) {

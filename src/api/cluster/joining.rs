@@ -1,8 +1,7 @@
 //! `/cluster/invitations` and `/cluster/join`: a new node gets its id and its keys for a token that works once.
 //!
 //! The use of an invitation is recorded as the answer to an idempotency key, which the cluster keeps for a day. So two nodes
-//! that use one token at once are told apart by the log, and the state holds only hashes of the token. While a member runs
-//! a release before 0.4, the invitation itself is such a record too. It is then not listed, and only a rotation withdraws it.
+//! that use one token at once are told apart by the log, and the state holds only hashes of the token.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -80,11 +79,10 @@ impl AdminApi {
         Ok(!matches!(reply, Reply::KeyReused))
     }
 
-    /// Keeps invited nodes from getting an id. A cluster with a member of release 0.2 cannot note that.
+    /// Keeps invited nodes from getting an id.
     pub(crate) async fn record_id(&self, id: u64) -> Result<(), Problem> {
         let is_new = self.read().state().data().highest_node < id;
-        let can = !self.read().state().before_0_3();
-        if is_new && can { self.change(&Command::NodeIdUsed(id)).await } else { Ok(()) }
+        if is_new { self.change(&Command::NodeIdUsed(id)).await } else { Ok(()) }
     }
 
     /// Records an invitation, and returns its id.
@@ -92,23 +90,19 @@ impl AdminApi {
         &self,
         invitation: &Invitation,
         made_by: &str,
-    ) -> Result<Option<String>, Problem> {
-        if self.read().state().before_0_4() {
-            return self
-                .record_once(record(invitation, "made"), Key::default())
-                .await
-                .map(|_| None);
-        }
+    ) -> Result<String, Problem> {
         let (key, open) = (
             record(invitation, "used"),
             OpenInvitation { ends: invitation.ends, made_by: made_by.into() },
         );
         self.change(&Command::Trust(TrustEvent::Invite(key, open))).await?;
         invitations::bind(self, made_by, CredentialId::NodeInvitation(key)).await?;
-        Ok(Some(id_of(&key)))
+        Ok(id_of(&key))
     }
 
     /// Refuses an invitation that this cluster has not made, or has withdrawn.
+    ///
+    /// Data of release 0.3 has unlisted invitations, which only a rotation withdraws.
     fn check_invitation(&self, invitation: &Invitation) -> Result<(), Problem> {
         let (used, is_unlisted) =
             (record(invitation, "used"), self.recorded(&record(invitation, "made")).is_some());
@@ -190,7 +184,7 @@ pub(crate) async fn invite(
         ends: now_ms() + valid_ms,
         secret: hex::encode(secret),
     };
-    let id = admin.open_invitation(&invitation, &asker.name).await?;
+    let id = Some(admin.open_invitation(&invitation, &asker.name).await?);
     Ok((
         StatusCode::CREATED,
         Json(NewInvitation {

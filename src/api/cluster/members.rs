@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
-use cluster::{ChangeError, InitError, Member, Role};
+use cluster::{ChangeError, InitError, Member, MemberStatus, NodeStatus, Role};
 use state::Command;
 use state::machine::trust::TrustEvent;
+use state::machine::versions;
 
 use super::joining::host_of;
 use super::{health, rotation};
@@ -21,6 +22,48 @@ use model::cluster::{
     RemovedMember,
 };
 use node::tls::CertificateStatus;
+
+/// The release of this program, such as `0.6`.
+const RELEASE: &str =
+    concat!(env!("CARGO_PKG_VERSION_MAJOR"), ".", env!("CARGO_PKG_VERSION_MINOR"));
+
+fn runs_other_release(peer: &MemberStatus) -> bool {
+    peer.failure.as_ref().is_some_and(|failure| failure.is_other_release)
+}
+
+/// The voters that run another release, such as `node 2, node 3`; `None` if there are none.
+pub(crate) fn of_other_release(status: &NodeStatus) -> Option<String> {
+    let others = status.members.iter().filter(|peer| peer.voter && runs_other_release(peer));
+    let names: Vec<_> = others.map(|peer| format!("node {}", peer.member.id)).collect();
+    (!names.is_empty()).then(|| names.join(", "))
+}
+
+/// Names the voters of another release, if this node lacks a majority or a leader.
+pub(crate) fn release_obstacle(status: &NodeStatus) -> Option<String> {
+    if status.has_majority() && status.reaches_leader() {
+        return None;
+    }
+    let others = of_other_release(status)?;
+    Some(format!(
+        "another release of stockraft runs on {others}: install the same release on all nodes"
+    ))
+}
+
+fn member_view(peer: MemberStatus) -> MemberView {
+    let is_same_release = !runs_other_release(&peer);
+    MemberView {
+        id: peer.member.id,
+        region: peer.member.region,
+        voter: peer.voter,
+        addresses: Addresses { peer: peer.member.peer, admin: peer.member.admin },
+        matched: peer.matched,
+        lag: peer.lag,
+        reachable: peer.reachable,
+        failure: peer.failure.map(|failure| failure.reason),
+        command_version: if is_same_release { versions::LATEST_KNOWN } else { 0 },
+        release: is_same_release.then(|| RELEASE.into()),
+    }
+}
 
 const fn node_role(role: Role) -> NodeRole {
     match role {
@@ -37,25 +80,11 @@ const fn node_role(role: Role) -> NodeRole {
     tag = "cluster",     responses((status = 200, body = ClusterStatus)))]
 pub(crate) async fn status(State(admin): State<AdminApi>) -> Result<Json<ClusterStatus>, Problem> {
     let digester = admin.read().digester();
-    let read = admin.read_state(move |frozen, _| {
-        Ok((frozen.index, frozen.digest(&digester), frozen.data.versions.clone()))
-    });
-    let (index, digest, versions) = read.await?;
+    let read = admin.read_state(move |frozen, _| Ok((frozen.index, frozen.digest(&digester))));
+    let (index, digest) = read.await?;
     let dead_deliveries = admin.read().state().data().dead.entries().len();
     let identity = admin.read().state().data().identity.clone();
     let status = admin.raft.status();
-    let members = status.members.into_iter().map(|peer| MemberView {
-        command_version: versions.of(peer.member.id),
-        release: state::machine::versions::release(versions.of(peer.member.id)).map(Into::into),
-        id: peer.member.id,
-        region: peer.member.region,
-        voter: peer.voter,
-        addresses: Addresses { peer: peer.member.peer, admin: peer.member.admin },
-        matched: peer.matched,
-        lag: peer.lag,
-        reachable: peer.reachable,
-        failure: peer.failure.map(|failure| failure.reason),
-    });
     Ok(Json(ClusterStatus {
         id: status.id,
         region: status.region,
@@ -71,8 +100,8 @@ pub(crate) async fn status(State(admin): State<AdminApi>) -> Result<Json<Cluster
         applied: status.applied,
         snapshot: status.snapshot,
         version: Some(env!("CARGO_PKG_VERSION").into()),
-        command_version: versions.in_use(),
-        members: members.collect(),
+        command_version: versions::LATEST_KNOWN,
+        members: status.members.into_iter().map(member_view).collect(),
         index,
         digest: hex::encode(digest),
         accepted: admin.metrics.accepted.get(),
@@ -206,11 +235,6 @@ pub(crate) async fn update(
     }
     let mut member = find_member(&admin, id)
         .ok_or_else(|| Problem::missing(format!("node {id} is no member")))?;
-    if admin.read().state().before_0_4() {
-        return Err(Problem::not_begun(
-            "an address can change once all members run release 0.4".into(),
-        ));
-    }
     member.peer = change.peer.unwrap_or(member.peer);
     member.admin = change.admin.unwrap_or(member.admin);
     admin.raft.update(member).await?;
@@ -220,8 +244,7 @@ pub(crate) async fn update(
 /// Records that a node takes its id and the current keys with it.
 async fn record_leaving(admin: &AdminApi, id: u64) -> Result<(), Problem> {
     admin.record_id(id).await?;
-    let can = !admin.read().state().before_0_4();
-    if can { admin.change(&Command::Trust(TrustEvent::Leave(id))).await } else { Ok(()) }
+    admin.change(&Command::Trust(TrustEvent::Leave(id))).await
 }
 
 /// Makes a learner a voter.
@@ -413,5 +436,58 @@ impl From<ChangeError> for Problem {
                 Self::unavailable(error.to_string())
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cluster::PeerFailure;
+
+    use super::*;
+
+    /// The view of node 1 of three voters, which follows `leader`.
+    fn view(leader: Option<u64>, of_other_release: &[u64]) -> NodeStatus {
+        let member = |id| {
+            let failure = of_other_release.contains(&id).then(|| PeerFailure {
+                reason: "it runs another release".into(),
+                is_certificate: false,
+                is_other_release: true,
+            });
+            let member =
+                Member { id, region: String::new(), peer: String::new(), admin: String::new() };
+            let reachable = failure.is_none();
+            MemberStatus { member, voter: true, matched: None, lag: None, reachable, failure }
+        };
+        NodeStatus {
+            id: 1,
+            region: String::new(),
+            role: Role::Follower,
+            leader,
+            term: 1,
+            last_log: None,
+            committed: None,
+            leader_committed: None,
+            applied: None,
+            snapshot: None,
+            purged: None,
+            removed: false,
+            members: (1..=3).map(member).collect(),
+        }
+    }
+
+    // An operator would look for a network fault. But the side with the majority is ready, and must say so.
+    #[test]
+    fn only_the_side_without_a_leader_waits_for_the_other_release() {
+        let reason = release_obstacle(&view(None, &[2, 3])).unwrap();
+        assert!(reason.contains("runs on node 2, node 3: install"), "{reason}");
+        assert_eq!(release_obstacle(&view(Some(2), &[3])), None);
+        assert_eq!(release_obstacle(&view(None, &[])), None);
+    }
+
+    #[test]
+    fn a_member_of_another_release_has_no_known_version() {
+        let members = view(Some(2), &[3]).members.into_iter().map(member_view);
+        let shown: Vec<_> = members.map(|one| (one.command_version, one.release)).collect();
+        assert_eq!(shown[1..], [(versions::LATEST_KNOWN, Some(RELEASE.into())), (0, None)]);
     }
 }

@@ -21,9 +21,6 @@ pub(super) async fn begin(
     name: &str,
     upload: Option<Key>,
 ) -> Result<(), Problem> {
-    if admin.read().state().before_0_4() {
-        return Ok(());
-    }
     admin.feed_event(name, FeedEvent::Attempt(upload)).await
 }
 

@@ -195,7 +195,7 @@ pub(super) async fn put(
     Json(request): Json<FeedDefinition>,
 ) -> Result<Json<FeedDetails>, Problem> {
     admin.barrier().await?;
-    admin.check_has_changes()?;
+    admin.check_is_set_up()?;
     let wrong = |reason: String| Problem::unprocessable("invalid", reason);
     let mut upload_path = None;
     let source = match (&request.url, admin.feed(&name).ok().map(|feed| feed.settings.source)) {

@@ -14,11 +14,8 @@ pub(super) fn shown(source: &FeedSource) -> Option<String> {
     }
 }
 
-/// The source for a URL. It stays plain while a member runs a release that could not open it.
+/// The sealed source for a URL.
 pub(super) async fn seal(admin: &AdminApi, feed: &str, url: &str) -> Result<FeedSource, Problem> {
-    if admin.read().state().before_0_4() {
-        return Ok(FeedSource::Url(url.into()));
-    }
     admin.vault.prepare().await.map_err(Problem::not_begun)?;
     let sealed = admin.vault.seal_feed_url(feed, url);
     let sealed = sealed.ok_or_else(|| Problem::internal("the URL cannot be encrypted".into()))?;
@@ -49,9 +46,6 @@ pub(super) async fn open(
 /// Seals the URLs that earlier releases stored, if this node leads. Fetches a missing key, which must outlive the nodes
 /// that have it now.
 pub(super) async fn upkeep(admin: &AdminApi) -> Result<(), Problem> {
-    if admin.read().state().before_0_4() {
-        return Ok(());
-    }
     let feeds = admin.read().state().data().changes.feeds().clone();
     let mut lacks_key = false;
     for (name, feed) in feeds {

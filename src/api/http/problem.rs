@@ -141,6 +141,11 @@ impl Problem {
         Self { detail: format!("{} ({hint})", self.detail), ..self }
     }
 
+    /// Adds a cause to the error's words.
+    pub(crate) fn with_cause(self, cause: &str) -> Self {
+        Self { detail: format!("{}; {cause}", self.detail), ..self }
+    }
+
     /// The refusal of a request that is carried out without `unless_large`.
     pub(crate) fn implausible(warnings: &[String]) -> Self {
         let mut problem = Self::unprocessable("implausible", warnings.join("; "));

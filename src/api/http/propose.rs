@@ -36,8 +36,7 @@ impl AdminApi {
         Requester { idempotency, token }: Requester<'_>,
         request: ApiRequest,
     ) -> Result<((u64, u64), RequestOutcome), Problem> {
-        // Before the switch, the cluster would refuse a command that names the token.
-        let token = token.filter(|_| !self.read().state().before_0_3()).map(Into::into);
+        let token = token.map(Into::into);
         let (here, reply) = self.propose(&Command::Request { idempotency, request, token }).await?;
         // The next request at this node must see the change.
         self.caught_up(here).await?;

@@ -6,7 +6,6 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use sheets::name::folded;
 use sheets::{Hint, Reading};
-use state::changes::documents::{DocumentCommand, DocumentUnits, DocumentVerb};
 use state::changes::{ChangeKind, PurchaseTerms, Receipt, ReceivedLine};
 use state::limits::NAME_LEN_MAX;
 use state::{Data, Id};
@@ -26,7 +25,7 @@ use model::page::{ListPage, Paging};
 /// SKUs that an item of the list names.
 const PRODUCTS_MAX: usize = 50;
 
-/// The terms of a purchase order. Before release 0.5, they are those of its last file that is not undone.
+/// The terms of a purchase order. Without a document, they are those of its last file that is not undone.
 pub(super) fn terms(data: &Data, reference: &str) -> PurchaseTerms {
     if let Some(document) = data.changes.documents.get(reference) {
         return document.header.terms.clone();
@@ -232,48 +231,4 @@ fn rest(data: &Data, request: &ArrivalQuery) -> Result<Plan, Problem> {
         references: Vec::from_iter((!reference.is_empty()).then(|| reference.clone())),
         ..Plan::new(PlannedRows::Receipt { reference, delivery, lines }, digest)
     })
-}
-
-/// Returns true for the actions that release 0.4 has as receipts: a new purchase order, and the arrival of all open units.
-pub(crate) fn fits_receipt(command: &DocumentCommand) -> bool {
-    command.verb == DocumentVerb::Create && command.origin.is_none()
-        || command.verb == DocumentVerb::Receive && command.lines.is_empty()
-}
-
-/// Carries out such an action while a member may still run release 0.4. Returns its change.
-pub(crate) async fn act_as_receipt(
-    admin: &AdminApi,
-    command: DocumentCommand,
-    token: Option<String>,
-) -> Result<u64, Problem> {
-    let query = ImportQuery { name: Some(command.reference.clone()), ..ImportQuery::default() };
-    let import = Import::without_file(admin, query, token).await?;
-    let imported = import.run(move |data| plan_action(data, &command)).await?;
-    imported.change.ok_or_else(|| Problem::unprocessable("rejected", "this is recorded already"))
-}
-
-fn plan_action(data: &Data, command: &DocumentCommand) -> Result<Plan, Problem> {
-    let refuse = |reason: String| Err(Problem::unprocessable("rejected", reason));
-    let reference = command.reference.clone();
-    let version = data.documents().get(reference.as_str()).map(|document| document.version);
-    if command.version.is_some() && command.version != version {
-        return refuse(format!("{reference:?} has changed meanwhile: check it, and try again"));
-    } else if command.verb == DocumentVerb::Receive {
-        return rest(data, &ArrivalQuery { reference, location: None });
-    } else if version.is_some() {
-        return refuse(format!("{reference:?} exists already: choose another reference"));
-    }
-    let (mut lines, mut seen) = (Vec::new(), BTreeSet::new());
-    for (line, DocumentUnits { sku, location, units }) in (1..).zip(command.lines.iter().cloned()) {
-        if data.stock.get(sku.as_str()).is_none() {
-            return refuse(format!("{sku:?}: there is no such SKU"));
-        } else if !seen.insert((sku.clone(), location.clone())) {
-            return refuse(format!("{sku:?} is listed twice"));
-        }
-        let row = ReceivedLine { sku, location, expected: Some(units), arrived: None };
-        lines.push(Lined { line, row });
-    }
-    let references = vec![reference.clone()];
-    let rows = PlannedRows::Receipt { reference, delivery: String::new(), lines };
-    Ok(Plan { terms: command.terms.clone(), references, ..Plan::new(rows, command.digest) })
 }

@@ -55,7 +55,6 @@ use model::page::{ListPage, Paging};
 use model::{Named as _, OpenEnum};
 use run::Import;
 pub use spool::spooled;
-pub use stock::{file_id, movement_input};
 pub use upload::{FILE_BYTES_MAX, WORKBOOK_COMMAND};
 
 pub(crate) const ROUTES: &[Route] = routes! {
@@ -72,7 +71,6 @@ pub(crate) const ROUTES: &[Route] = routes! {
     params(ImportQuery, FileQuery, LocationQuery, StockImportQuery),
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),
     responses((status = 200, body = Imported),
-        (status = 404, description = "A member may still run release 0.2", body = Problem),
         (status = 409, description = "A transfer would create units, and nothing was recorded", body = Problem),
         (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
 pub(super) async fn stock(
@@ -128,7 +126,6 @@ pub(super) async fn products(
     params(ImportQuery, FileQuery, LocationQuery, ReceiptQuery),
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),
     responses((status = 200, body = Imported),
-        (status = 404, description = "A member may still run release 0.2", body = Problem),
         (status = 409, description = "The ledger refuses a line, and nothing was recorded", body = Problem),
         (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
 pub(super) async fn receive(
@@ -162,7 +159,6 @@ pub(super) async fn receive(
     params(ImportQuery, FileQuery, MappingQuery),
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),
     responses((status = 200, body = Imported),
-        (status = 404, description = "A member may still run release 0.2", body = Problem),
         (status = 409, description = "The ledger refuses a listing, and nothing was mapped", body = Problem),
         (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
 pub(super) async fn listings(
@@ -200,7 +196,6 @@ pub(super) async fn link(
     params(ImportQuery, FileQuery),
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),
     responses((status = 200, body = Imported),
-        (status = 404, description = "A member may still run release 0.2", body = Problem),
         (status = 409, description = "The ledger refuses a row, and nothing was changed", body = Problem),
         (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
 pub(super) async fn skus(
@@ -220,7 +215,6 @@ pub(super) async fn skus(
     params(ImportQuery, FileQuery),
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),
     responses((status = 200, body = Imported),
-        (status = 404, description = "A member may still run release 0.2", body = Problem),
         (status = 409, description = "The ledger refuses a kit, and nothing was changed", body = Problem),
         (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
 pub(super) async fn kits(

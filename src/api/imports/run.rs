@@ -110,7 +110,7 @@ impl Import {
         token: Option<String>,
     ) -> Result<Self, Problem> {
         patiently(|| admin.barrier()).await?;
-        admin.check_has_changes()?;
+        admin.check_is_set_up()?;
         let name = query.name.as_deref().unwrap_or("upload");
         // The end of a path says most.
         let name = name.chars().skip(name.chars().count().saturating_sub(NAME_LEN_MAX)).collect();

@@ -114,16 +114,8 @@ pub(super) fn described(
     rows: Vec<DescriptionRow>,
     reading: &mut Reading,
 ) -> Vec<Lined<SkuRow>> {
-    let lacks = |format| data.versions.in_use() < state::machine::versions::needed_for(format);
     let (shared, mut skus) = (shared_names(&rows), SkuRows::default());
     for mut row in rows {
-        if lacks(4) && row.low_at.take().or(row.cost.take()).is_some() {
-            reading
-                .assume("costs and reorder points are left out until all servers run 0.4".into());
-        }
-        if lacks(5) && row.is_discontinued.take() == Some(true) {
-            reading.assume("no SKU is discontinued until all servers run 0.5".into());
-        }
         let name = &mut row.description.name;
         let is_label = match row.name_role {
             NameRole::Chosen => false,

@@ -32,13 +32,13 @@ const ELSEWHERE: &str = "of locations that are left out";
 
 /// The beginning of the ids of a file's rows.
 #[must_use]
-pub fn file_id(bytes: &[u8]) -> String {
+fn file_id(bytes: &[u8]) -> String {
     format!("import:{}", hex::encode(Sha256::digest(bytes)).get(..12).unwrap_or_default())
 }
 
 /// The request for a row. Its id is made of [`file_id`] and its line, unless it has its own.
 #[must_use]
-pub fn movement_input(file: &str, row: MovementRow) -> MovementInput {
+fn movement_input(file: &str, row: MovementRow) -> MovementInput {
     MovementInput {
         id: row.id.unwrap_or_else(|| format!("{file}:{}", row.line)),
         kind: row.kind.as_str().into(),

@@ -155,21 +155,16 @@ async fn read(target: &NodeAddress, channel: &str) -> Result<(), CommandError> {
             reading.or(failure).map(model::attention::AttentionItem::note),
             reading.is_none() && failure.is_some(),
         );
-        // A node of release 0.3 has no codes, so only a note that changes is progress.
-        let last = if response.conditions.is_empty() { response.notes.last() } else { None };
-        let note = note.as_ref().or(last);
         // The note may be that of an earlier reading.
         failed = if is_failed { failed + 1 } else { 0 };
-        let message = note.map(cell).unwrap_or_default();
-        let has_news = reading.or(failure).is_some() || message != bar.message();
-        silent = if has_news { 0 } else { silent + 1 };
-        bar.set_message(message);
+        silent = if note.is_some() { 0 } else { silent + 1 };
+        bar.set_message(note.as_ref().map(cell).unwrap_or_default());
         if response.catalogue.as_ref().is_none_or(|details| !details.requested) {
             break Ok(());
         } else if let Some(note) = note
             && failed > SILENT_POLLS_MAX / 10
         {
-            break Err(cell(note));
+            break Err(cell(&note));
         } else if silent > SILENT_POLLS_MAX {
             break Err(format!(
                 "it is not read yet: ask the channel's owner with `stockraft channel status {channel}`"

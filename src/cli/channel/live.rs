@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use hyper::StatusCode;
 
 use crate::cli::ask::{client, fetch_with_timeout};
 use crate::cli::import::change::{Consent, EXTRA_TIMEOUT, confirm};
@@ -11,7 +10,7 @@ use crate::cli::output::{Rows, line, lines, show, table};
 use crate::cli::stock::export::{self, ExportedFormat};
 use crate::cli::{CommandError, NodeAddress, channel};
 use base::terminal::print_error;
-use client::{ApiResponse, ClientError, calls};
+use client::{ApiResponse, calls};
 use model::changes::DryRun;
 use model::manage::{ChannelExportQuery, LiveChannel, LivePreview};
 
@@ -93,27 +92,20 @@ pub(crate) async fn make_live(
     let mut is_shown = false;
     if consent.dry_run || consent.is_interactive() {
         let dry_run = call.clone().query(&DryRun { dry_run: true });
-        match client(target)?.patient(EXTRA_TIMEOUT).send_request(&dry_run).await {
-            // A node of release 0.2 has no preview.
-            Err(ClientError::Refused { status: StatusCode::BAD_REQUEST, .. })
-                if !consent.dry_run => {}
-            planned => {
-                let planned = planned?;
-                let rows = preview_rows(channel, planned.preview.as_ref());
-                if consent.dry_run {
-                    show(target, &planned, |_| rows);
-                    return Ok(None);
-                } else if let Some(preview) = &planned.preview {
-                    if !preview.without_share.is_empty()
-                        && confirm(&rows, "Give it an average share?").is_ok()
-                    {
-                        share(target, channel).await?;
-                        return Box::pin(make_live(target, channel, consent)).await;
-                    }
-                    confirm(&rows, "Go live?")?;
-                    is_shown = true;
-                }
+        let planned = client(target)?.patient(EXTRA_TIMEOUT).send_request(&dry_run).await?;
+        let rows = preview_rows(channel, planned.preview.as_ref());
+        if consent.dry_run {
+            show(target, &planned, |_| rows);
+            return Ok(None);
+        } else if let Some(preview) = &planned.preview {
+            if !preview.without_share.is_empty()
+                && confirm(&rows, "Give it an average share?").is_ok()
+            {
+                share(target, channel).await?;
+                return Box::pin(make_live(target, channel, consent)).await;
             }
+            confirm(&rows, "Go live?")?;
+            is_shown = true;
         }
     }
     let done = fetch_with_timeout(target, call, EXTRA_TIMEOUT).await?;

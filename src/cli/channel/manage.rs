@@ -8,7 +8,6 @@ use hyper::StatusCode;
 use crate::cli::ask::{client, fetch, fetch_all};
 use crate::cli::channel::connect::questions::choice;
 use crate::cli::import::change::{Consent, confirm};
-use crate::cli::import::has_changes;
 use crate::cli::output::{cell, line, progress, show, table};
 use crate::cli::{CommandError, NodeAddress, channel, one_of};
 use base::terminal::print_error;
@@ -123,10 +122,8 @@ pub(crate) async fn list(target: &NodeAddress) -> Result<(), CommandError> {
         rows.iter_mut().zip(states).for_each(|(row, state)| row.push(state));
         rows
     });
-    // A node of release 0.2 lacks this route.
-    if let Ok(file) = fetch(target, calls::list_missing_channels()).await {
-        file.missing.iter().for_each(|name| print_error(&missing_channel_hint(&cell(name))));
-    }
+    let file = fetch(target, calls::list_missing_channels()).await?;
+    file.missing.iter().for_each(|name| print_error(&missing_channel_hint(&cell(name))));
     Ok(())
 }
 
@@ -220,10 +217,6 @@ fn removal_effect(channel: &ChannelDetails, abandon: bool) -> String {
 
 /// Describes the open orders of a channel; `None` if it has none.
 async fn open_orders(target: &NodeAddress, channel: &str) -> Result<Option<String>, CommandError> {
-    // A node of release 0.2 cannot list orders.
-    if !has_changes(&client(target)?).await? {
-        return Ok(None);
-    }
     let call = calls::list_orders().query(&[("channel", channel)]);
     let mut orders = fetch_all(target, call).await?.items;
     orders.sort_by(|one, other| one.placed.cmp(&other.placed));
@@ -323,8 +316,7 @@ pub(crate) async fn remove(args: RemoveArgs) -> Result<(), CommandError> {
         bar.set_position(all.saturating_sub(left));
     }
     bar.finish_and_clear();
-    // A node of an earlier release closes none.
-    if removal.open_orders.is_some() && done.orders_left.map_or(orders.is_some(), |left| left > 0) {
+    if done.orders_left.is_some_and(|left| left > 0) {
         return Err(CommandError::Operation(format!(
             "{channel} is removed, but some of its orders are still open: see `stockraft order list --channel {channel}`"
         )));

@@ -344,7 +344,7 @@ pub(super) async fn put_places(
         (fetch(target, calls::get_places(channel)).await?, ChannelPlaces::default());
     for (place, locations) in places {
         request.places.insert(place.clone(), locations.first().cloned());
-        // A node of release 0.2 refuses this field.
+        // This field refuses a new location, so it is sent only to set or end a sum.
         if locations.len() > 1 || !response.sells_from.is_empty() {
             request.sells_from.insert(place, locations);
         }
@@ -409,8 +409,8 @@ async fn status(target: &NodeAddress, name: &str) -> Result<(), CommandError> {
     let channel = fetch(target, calls::get_channel(name)).await?;
     let query = AttentionQuery { channel: Some(name.into()), ..AttentionQuery::default() };
     let call = calls::list_attention().query(&query);
-    // A node of an earlier release has no such list, or one without codes and without a verification.
-    let list = fetch(target, call).await.ok().filter(|list| list.verification.is_some());
+    // The list fails if the history is damaged, and the rest of the status is still of use.
+    let list = fetch(target, call).await;
     let attention = list.map(|list| list.further_items(&channel)).unwrap_or_default();
     let failures = fetch_all(target, calls::list_failures(name)).await?.items;
     show(target, &ChannelStatus { channel, failures, attention }, status_rows);
@@ -441,15 +441,10 @@ fn status_rows(ChannelStatus { channel, failures, attention }: &ChannelStatus) -
     if let Some(paused) = &channel.paused {
         rows.push(vec![format!("paused: {}", cell(&paused.why))]);
     }
-    // All refused listings follow below. A node of release 0.3 sends only notes.
+    // All refused listings follow below.
     let conditions = channel.conditions.iter().filter(|item| item.code != Code::PushRefused);
-    let notes = channel.notes.iter().skip(channel.conditions.len()).cloned();
     rows.extend(
-        conditions
-            .chain(attention)
-            .map(AttentionItem::note)
-            .chain(notes)
-            .map(|note| vec![crate::cli::output::line(&note)]),
+        conditions.chain(attention).map(|item| vec![crate::cli::output::line(&item.note())]),
     );
     for failure in failures {
         let [sku, reason, fix] = [&failure.sku, &failure.reason, &failure.cure].map(cell);

@@ -31,7 +31,7 @@ async fn fetch_health(client: &ApiClient) -> Result<NodeHealth, String> {
         .map_err(|_| format!("{}: no response in {} s", client.node(), TIMEOUT.as_secs()))?
     {
         Err(ClientError::Refused { node, status: StatusCode::NOT_FOUND, .. }) => {
-            Err(format!("{node}: it is no admin listener, or runs a release before 0.3"))
+            Err(format!("{node}: it is no admin listener"))
         }
         reply => reply.map_err(|error| error.to_string()),
     }

@@ -23,7 +23,7 @@ use crate::cli::cluster::backup::BackupSource;
 use client::{ApiResponse, calls};
 use model::cluster::{
     Activation, AddressChange, ClusterStatus, Confirmation, LeadershipTransfer, MemberSpec,
-    MemberView, Recovery, VerifyQuery,
+    Recovery, VerifyQuery,
 };
 
 /// How long the last node may take to see that the others are gone, and to lead.
@@ -403,18 +403,12 @@ async fn verify(target: &NodeAddress, wait_s: u64) -> Result<(), CommandError> {
     }))
 }
 
-/// The members that keep the others from using newer commands.
-fn to_upgrade(status: &ClusterStatus) -> Option<Vec<String>> {
-    let latest = status.members.iter().map(|member| member.command_version).max()?;
-    let older = status.members.iter().filter(|member| member.command_version < latest);
-    let named = older.map(|member| format!("node {} ({})", member.id, cell(&member.region)));
+/// The members that run another release than the node.
+fn other_release(status: &ClusterStatus) -> Option<Vec<String>> {
+    let others = status.members.iter().filter(|member| member.release.is_none());
+    let named = others.map(|member| format!("node {} ({})", member.id, cell(&member.region)));
     let named = named.collect::<Vec<_>>().join(", ");
-    (!named.is_empty()).then(|| vec!["to upgrade".into(), named])
-}
-
-/// The release of a member. A node of 0.2 names none, but it knows the version of commands that each member reported.
-fn release(member: &MemberView) -> Option<&str> {
-    member.release.as_deref().or_else(|| state::machine::versions::release(member.command_version))
+    (!named.is_empty()).then(|| vec!["other release".into(), named])
 }
 
 /// The leader. A node remembers one that has died, and one without a majority commits nothing.
@@ -443,7 +437,7 @@ fn status_rows(status: &ClusterStatus) -> Rows {
     );
     rows.extend(status.restored_from.iter().map(|id| vec!["restored from".into(), cell(id)]));
     rows.extend(status.machine_time.iter().map(|time| vec!["clock".into(), cell(time)]));
-    rows.extend(to_upgrade(status));
+    rows.extend(other_release(status));
     rows.extend(status.not_ready.iter().map(|reason| vec!["not ready".into(), line(reason)]));
     for certificate in &status.certificates {
         let renews = if certificate.renews { ", and renews itself" } else { "" };
@@ -465,7 +459,7 @@ fn status_rows(status: &ClusterStatus) -> Rows {
             cell(&member.lag),
             cell(&member.reachable),
             cell(&member.addresses.peer),
-            cell(&release(member)),
+            cell(&member.release),
         ]
     }));
     let failures = status

@@ -1,7 +1,6 @@
 //! `stockraft stock import`, `stock receive --file`, `channel map`, `sku import` and `kit import`: they send a file to the
 //! node, which reads it.
 
-mod before_0_3;
 pub(crate) mod change;
 pub(crate) mod feed;
 
@@ -250,16 +249,6 @@ async fn newest(api: &ApiClient) -> Result<ListPage<ChangeDetails>, ClientError>
     api.fetch(&calls::list_changes().query(&Paging { limit: Some(5), cursor: None })).await
 }
 
-/// Returns false if a member of the cluster may still run release 0.2.
-pub(crate) async fn has_changes(api: &ApiClient) -> Result<bool, CommandError> {
-    match patiently(async || newest(api).await).await {
-        // A token may be allowed to write and not to read.
-        Ok(_) | Err(ClientError::Refused { status: StatusCode::FORBIDDEN, .. }) => Ok(true),
-        Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => Ok(false),
-        Err(error) => Err(error.into()),
-    }
-}
-
 /// A file on its way to becoming a change.
 struct Sending<'a> {
     file: File,
@@ -311,7 +300,7 @@ impl Sending<'_> {
             )?;
             response = self.send(api, false).await?;
         }
-        print(self.target, &response, &response)
+        print(self.target, &response)
     }
 }
 
@@ -337,12 +326,8 @@ pub(super) fn details(response: &Imported) -> Rows {
 }
 
 /// Prints the result. Standard output has its first line and what was asked for, and all remarks go to standard error.
-fn print(
-    target: &NodeAddress,
-    json: &impl serde::Serialize,
-    response: &Imported,
-) -> Result<(), CommandError> {
-    let Imported { rows, bad, imported, repeated, refused, .. } = *response;
+fn print(target: &NodeAddress, response: &ApiResponse<Imported>) -> Result<(), CommandError> {
+    let Imported { rows, bad, imported, repeated, refused, .. } = **response;
     let has_details = response.preview.as_ref().is_some_and(|preview| !preview.fields.is_empty());
     let what = match response.kind.known() {
         Some(ChangeType::Levels) if has_details => "levels and product details",
@@ -367,7 +352,7 @@ fn print(
     let open = response.with_open_orders;
     let open = (open > 0)
         .then(|| vec![format!("{open} levels have open orders. {}", order::COUNTED_ADVICE)]);
-    show(target, json, |_| {
+    show(target, response, |_| {
         std::iter::once(vec![first]).chain(open).chain(details(response)).collect()
     });
     if let Some((id, preview)) = response.change.zip(response.preview.as_ref()) {
@@ -391,10 +376,6 @@ async fn has_only_details(api: &ApiClient, file: &File, reading: &FileQuery) -> 
 pub(super) async fn stock(import: Import) -> Result<(), CommandError> {
     let (target, api) = (&import.target, client(&import.target)?);
     let file = File::read(&import.file).await.map_err(CommandError::Operation)?;
-    if !has_changes(&api).await? {
-        let response = before_0_3::stock(&api, &file, &import).await?;
-        return print(target, &response, &response);
-    }
     let Import { counted_at, skip_bad, list, .. } = import;
     let options = StockImportQuery { counted_at, skip_bad, list };
     let (reading, places) = (import.reading.query(), import.places.query());
@@ -415,10 +396,6 @@ pub(super) async fn stock(import: Import) -> Result<(), CommandError> {
 pub(super) async fn listings(mapping: Mapping) -> Result<(), CommandError> {
     let file = File::read(&mapping.file).await.map_err(CommandError::Usage)?;
     let (target, api) = (&mapping.target, client(&mapping.target)?);
-    if !has_changes(&api).await? {
-        let response = before_0_3::listings(&api, &file, &mapping).await?;
-        return print(target, &response, &response);
-    }
     let call = calls::import_listings().query(&mapping.reading.query());
     let call = call.query(&MappingQuery { channel: mapping.channel });
     Sending { file, call, consent: mapping.consent, target, wrong: CommandError::Usage }

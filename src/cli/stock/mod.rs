@@ -436,8 +436,6 @@ async fn send_checked(
         Err(ClientError::Refused { status: StatusCode::UNPROCESSABLE_ENTITY, detail, .. }) => {
             print_error(&format!("check this: {}", cell(&detail)));
         }
-        // A node of release 0.3 refuses the parameter.
-        Err(ClientError::Refused { status: StatusCode::BAD_REQUEST, .. }) => {}
         response => return Ok(response?),
     }
     fetch(target, call).await

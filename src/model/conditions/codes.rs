@@ -76,12 +76,14 @@ codes! {
         "This server is not set up yet. Its numbers may be old, and it can record nothing.",
         "Set it up as the first server, or add it to the others and check that they reach it.",
         "For the first server, run `stockraft cluster init`. Otherwise check its peer port.";
-    NoMajority = no_majority(reached, voters): NoMajority, Critical, OpenSystem,
-        "This server reaches only {reached} of {voters} servers, counting itself. Its numbers may be old, and it can record nothing.",
+    NoMajority = no_majority(reached, voters, other_release): NoMajority, Critical, OpenSystem,
+        "This server reaches only {reached} of {voters} servers, counting itself. Its numbers may be old, and it can record nothing.\
+         < Another release of stockraft runs on {other_release}. Install the same release on all servers.>",
         "Start the other servers, or fix the network between them.",
         "If their disks are lost, see `stockraft cluster recover --help`.";
-    NoLeader = no_leader(): NoMajority, Critical, OpenSystem,
-        "This server does not reach the leading server. Its numbers may be old, and it can record nothing.",
+    NoLeader = no_leader(other_release): NoMajority, Critical, OpenSystem,
+        "This server does not reach the leading server. Its numbers may be old, and it can record nothing.\
+         < Another release of stockraft runs on {other_release}. Install the same release on all servers.>",
         "The servers elect a new one within seconds. If this lasts, check the network between them.";
     MemberDown = member_down(server, needed): Server, Error, OpenSystem,
         "{server} does not respond.< If one more fails, nothing can be recorded: that needs {needed:server}.>",
@@ -91,6 +93,10 @@ codes! {
         "{server} does not respond.< If one more fails, nothing can be recorded: that needs {needed:server}.>",
         "Check the certificates of both servers, and replace the invalid one.",
         "Run `stockraft check` on both servers to find it.";
+    UpgradePending = upgrade_pending(server, needed): Server, Error, OpenSystem,
+        "{server} runs another release of stockraft, and does not work with this server. It keeps storing webhooks.\
+         < If one more fails, nothing can be recorded: that needs {needed:server}.>",
+        "Install the same release on all servers.";
     MemberBehind = member_behind(server): Server, Error, OpenSystem,
         "{server} is far behind the others.",
         "If this lasts, check its disk and its network.";
@@ -114,9 +120,6 @@ codes! {
     RecoveryKeyUnsaved = recovery_key_unsaved(): Setup, Warning, SaveRecoveryKey,
         "Nobody has saved the recovery key. Without it, a backup cannot restore your shop connections and settings.",
         "Save it as an owner, and keep it apart from this server and the backups.";
-    UpgradePending = upgrade_pending(): Setup, Warning, OpenSystem,
-        "Some servers run an earlier release.",
-        "Upgrade them.";
     TableForgets = table_forgets(table, limit, effect): Table, Warning, None,
         "The table {table} is nearly full. At {limit} entries it forgets the oldest. {effect}",
         "The runbook \"A table is full\" says what fills it.";
@@ -531,10 +534,6 @@ codes! {
         "{channel} is the master of its stock. It gets no quantities, and the stock here follows it.", "";
     ErpDelivers = erp_delivers(channel): ShopWarning, Info, None,
         "The orders of the other shops become delivery orders in {channel}, and the stock here follows it.", "";
-    ErpWillReplace = erp_will_replace(channel, levels, products): Difference, Warning, ListDifferences,
-        "After the upgrade, {levels:stock level} will change to the quantity in {channel}: {products}.",
-        "If the stock here is right, correct it in {channel}, or reject the difference.",
-        "`stockraft channel compare CHANNEL` shows each change.";
     ErpReplaced = erp_replaced(channel, levels): ShopWarning, Info, ListDrifts,
         "{channel} has replaced the quantity of {levels:stock level}, or differs from it. The list of differences has each.", "";
     ErpLacksShipments = erp_lacks_shipments(channel): Difference, Warning, ListDifferences,
@@ -573,17 +572,6 @@ codes! {
     KitsDiffer = kits_differ(channel, kits): ShopWarning, Warning, OpenChannel,
         "{channel} and the stock here disagree about {kits:bundle}, so sales in other shops may take the wrong stock.",
         "Fix the bills of materials there. Or set their components here, and dismiss this.";
-
-    // Faults that a node of another release reports without a known code
-    OtherCallFault = other_call_fault(channel): ShopDown, Critical, OpenChannel,
-        "Calls to {channel} fail, and it may sell units that are gone.",
-        "Check the shop. It is tried again automatically.";
-    OtherChannelFault = other_channel_fault(channel): ShopWarning, Warning, OpenChannel,
-        "A part of the connection to {channel} does not work.",
-        "Open the shop to see its state.";
-    OtherSetupFault = other_setup_fault(server): Setup, Warning, None,
-        "{server} reports a problem with its setup.",
-        "Tell the person who runs the servers.";
 
     // The findings of audits
     QuantityTooHigh = quantity_too_high(channel, product, listing, found, expected, cause, advice): WrongQuantity, Critical, Explain,

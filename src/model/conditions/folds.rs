@@ -19,8 +19,7 @@ pub const SHARED_OBSTACLES: &[&str] = &["awaits_room", "awaits_order"];
 #[rustfmt::skip]
 pub const CALL_FAULTS: &[Code] = &[
     Code::CredentialsRefused, Code::PushesFailing, Code::PollsFailing, Code::NoOwner, Code::CallsUsedUp,
-    Code::PushesLimited, Code::PollsLimited, Code::OtherCallFault, Code::SomePushesFailing, Code::QueueFailing,
-    Code::PushesStalled,
+    Code::PushesLimited, Code::PollsLimited, Code::SomePushesFailing, Code::QueueFailing, Code::PushesStalled,
 ];
 
 /// The symptoms of an outage. They outlast it until their work is tried again, and are status meanwhile.

@@ -108,10 +108,8 @@ pub(crate) async fn pair(
             "no public address is known: set the shop's webhook_url, or listen.public_urls",
         ));
     }
-    if !admin.read().state().before_0_5() {
-        let created = AccessRequest::Created(CredentialId::Pairing(name.clone()), None);
-        patiently(|| crate::access::commit(&admin, Some(&asker.name), created.clone())).await?;
-    }
+    let created = AccessRequest::Created(CredentialId::Pairing(name.clone()), None);
+    patiently(|| crate::access::commit(&admin, Some(&asker.name), created.clone())).await?;
     // After that commit, this node knows of each earlier revocation.
     let secret = secret(channel).ok_or_else(no_secret)?;
     let code =

@@ -19,11 +19,7 @@ pub(super) async fn export(
     State(admin): State<AdminApi>,
     Query(KeyExportQuery { keep_reminder }): Query<KeyExportQuery>,
 ) -> Result<Json<ClusterKey>, Problem> {
-    if admin.read().state().before_0_3() {
-        return Err(Problem::not_begun(
-            "a cluster has a key once it is founded, and all its servers run release 0.3".into(),
-        ));
-    }
+    admin.check_is_set_up()?;
     admin.vault.prepare().await.map_err(Problem::not_begun)?;
     let ids = if keep_reminder { BTreeSet::new() } else { unsaved_ids(&admin) };
     for id in ids {
@@ -35,8 +31,8 @@ pub(super) async fn export(
 /// The keys that an export marks as saved.
 fn unsaved_ids(admin: &AdminApi) -> BTreeSet<u64> {
     let (replica, keys) = (admin.read(), &admin.vault.keys);
-    let (state, trust) = (replica.state(), &replica.state().data().trust);
-    let mut ids = if state.before_0_5() { BTreeSet::new() } else { keys.unsaved(state.data()) };
+    let data = replica.state().data();
+    let (mut ids, trust) = (keys.unsaved(data), &data.trust);
     ids.extend(trust.sealing_key.filter(|id| trust.awaits_export && keys.has(*id)));
     ids
 }

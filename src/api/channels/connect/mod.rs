@@ -130,9 +130,6 @@ async fn put(
     let mut checks = checks(&name, requested.kind, &exam, &requested.settings)?;
     checks.extend(check_policies(&admin, &name));
     let channel = requested.take(&exam)?;
-    if channel.api.is_none() && admin.read().state().before_0_5() {
-        return Err(settings::wrong("api.base_url is needed until all servers run release 0.5"));
-    }
     checks.extend(check_warehouses(&admin, &channel));
     let address = channel.api.as_ref().map(|api| api.base_url.as_str()).unwrap_or_default();
     check_file(&admin, &channel, address)?;

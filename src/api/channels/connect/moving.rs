@@ -55,7 +55,7 @@ pub(super) async fn check(
 ) -> Result<bool, Problem> {
     // Only shops that take the plugin have both an address of the merchant's choice and orders with keys.
     let can_move = requested.kind.checkout == CheckoutSupport::Plugin;
-    if !can_move || exam.has_errors() || admin.read().state().before_0_5() {
+    if !can_move || exam.has_errors() {
         return Ok(false);
     }
     let known = admin.read().state().data().connections.by_channel.get(&requested.name).cloned();

@@ -185,10 +185,8 @@ fn shows_ledger(data: &Data, name: &str, channel: &Channel) -> bool {
 }
 
 /// Returns true for an ERP whose quantities replace the ledger's once it is connected.
-fn becomes_master(admin: &AdminApi, channel: &Channel) -> bool {
-    channel.definition.shows_on_hand()
-        && !channel.definition.pushes
-        && !admin.read().state().before_0_5()
+fn becomes_master(channel: &Channel) -> bool {
+    channel.definition.shows_on_hand() && !channel.definition.pushes
 }
 
 /// The differences between a channel and the ledger.
@@ -201,7 +199,7 @@ pub(super) async fn get(
     Path(name): Path<String>,
 ) -> Result<Json<OpeningDetails>, Problem> {
     let channel = ready(&admin, &name)?;
-    let is_master = becomes_master(&admin, &channel);
+    let is_master = becomes_master(&channel);
     let live = admin.clone();
     let details = admin.read_state(move |frozen, _| {
         let shows_ledger = shows_ledger(&frozen.data, &name, &channel);
@@ -281,12 +279,10 @@ pub(crate) async fn post(
     if !dry_run {
         if channel.definition.shows_on_hand() && source != OpeningSource::Ledger {
             admin.change(&Command::TakeOpening { channel: name.clone() }).await?;
-        } else if becomes_master(&admin, &channel) {
+        } else if becomes_master(&channel) {
             admin.change(&Command::Overrule { channel: name.clone() }).await?;
         }
-        let gives_counts = source != OpeningSource::Ledger
-            && !channel.definition.shows_on_hand()
-            && !admin.read().state().before_0_4();
+        let gives_counts = source != OpeningSource::Ledger && !channel.definition.shows_on_hand();
         let event = if gives_counts {
             ConnectionEvent::OpenedByShop(response.change.unwrap_or(0))
         } else {

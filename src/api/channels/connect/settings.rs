@@ -76,14 +76,10 @@ impl RequestedConnection {
     ) -> Result<Self, Problem> {
         check_name(admin, name)?;
         admin.barrier().await?;
+        admin.check_is_set_up()?;
         let (previous, connection, draft, location) = {
             let replica = admin.read();
             let (data, now) = (replica.state().data(), base::clock::now_ms());
-            if replica.state().before_0_3() || !data.seeded {
-                let reason =
-                    "shops can be connected once all servers are set up, and run release 0.3";
-                return Err(Problem::not_begun(reason.into()));
-            }
             let draft = data.connections.drafts.get(name).filter(|draft| now < draft.until);
             let previous = data.channels.get(name).map(|channel| channel.definition.clone());
             (

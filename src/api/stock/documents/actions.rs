@@ -14,7 +14,6 @@ use super::transit::Transit;
 use super::{destinations, find, keeping_erp, master, missing, recalls};
 use crate::http::extract::{Json, RequestBody};
 use crate::http::propose::idempotency;
-use crate::imports::incoming::{act_as_receipt, fits_receipt};
 use crate::imports::names::spelt_like;
 use crate::imports::run::begun;
 use crate::stock::location_kinds::master_warning;
@@ -50,12 +49,7 @@ pub(crate) async fn post(
         admin.read_state(move |frozen, history| plan(&frozen.data, history, &request, digest));
     let (command, warning) = planned.await?;
     let token = changes::token(&headers)?;
-    let awaits_upgrade = admin.read().state().before_0_5();
-    let id = if awaits_upgrade && fits_receipt(&command) {
-        act_as_receipt(&admin, command, token).await?
-    } else {
-        begun(&admin.step(ChangeStep::Document(Box::new(command)), token).await?)?
-    };
+    let id = begun(&admin.step(ChangeStep::Document(Box::new(command)), token).await?)?;
     let change = changes::find(admin.read().state().data(), &id.to_string(), None)?;
     Ok(Json(DocumentResult { change, warning }))
 }

@@ -12,16 +12,20 @@ use tokio::time::sleep;
 use crate::{AdminApi, Problem};
 use node::replica::history::History;
 
-/// The time between two checks for the version switch and for leadership.
+/// The time between two checks for leadership.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// The pause after a failure.
 const RETRY_DELAY: Duration = Duration::from_secs(30);
 
-/// Classifies these references once this node leads a cluster of release 0.5. Ends when none is left.
+/// Classifies these references once this node leads. Ends when none is left.
 pub(crate) async fn run(admin: &AdminApi) {
     loop {
         sleep(CHECK_INTERVAL).await;
-        if admin.raft.status().role != Role::Leader || admin.read().state().before_0_5() {
+        // A new leader may not have applied the whole log yet, and would find none.
+        if admin.raft.status().role != Role::Leader
+            || admin.barrier().await.is_err()
+            || admin.check_is_set_up().is_err()
+        {
             continue;
         }
         let references = unclassified(admin.read().state().data());

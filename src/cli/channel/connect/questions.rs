@@ -142,7 +142,7 @@ fn prompt_edits(request: &mut ConnectRequest) -> Result<(), CommandError> {
     let mode = match choice(question, &["yes", "sometimes", "no"], Some("no"))?.as_str() {
         "yes" => "accept",
         "sometimes" => "ask",
-        // A node of an earlier release does not know the key.
+        // Setting edits back is the default.
         _ => return Ok(()),
     };
     request.settings.insert("edits".into(), mode.into());

@@ -82,7 +82,7 @@ fn sync_problem(shop: &ChannelDetails) -> Option<(&'static str, String)> {
     let outage = shop.conditions.iter().find(|item| item.is_of(AttentionKind::ShopDown));
     let is_unreachable = matches!(
         outage.and_then(|item| item.code.known()),
-        Some(Code::PollsFailing | Code::PushesFailing | Code::OtherCallFault)
+        Some(Code::PollsFailing | Code::PushesFailing)
     );
     let is_wrong = |item: &AttentionItem| item.sku.is_some() && item.severity == Severity::Critical;
     if shop.listings_left.is_some() {
