@@ -459,12 +459,6 @@ impl Raft {
         Founder { config, core, installer, recovery, peers: &view.peers }
     }
 
-    /// Moves the log from sled to append-only files, unless it is there. Release 0.2 cannot read these. After an error, the log
-    /// goes on where it was.
-    pub async fn move_log_to_files(&self) -> io::Result<()> {
-        self.0.repairs.log.move_to_files().await
-    }
-
     /// Prepares a stop, so that the next [`Raft::snapshot`] covers the whole log. Returns once this node has applied all its
     /// entries, or after `timeout`. Only [`Raft::shutdown`] ends this state.
     ///

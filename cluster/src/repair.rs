@@ -29,7 +29,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// The checks and repairs of one node. Cheap to clone.
 #[derive(Clone)]
 pub struct Repairs {
-    pub(crate) log: LogFiles,
+    log: LogFiles,
     installer: Installer,
     dialer: Arc<Dialer>,
     applying: Arc<Mutex<()>>,

@@ -25,7 +25,7 @@ pub struct StoppedNode {
 impl StoppedNode {
     /// Opens the Raft directory of node `id`. Fails while the node runs.
     pub fn open(dir: &Path, id: u64) -> Result<Self, NodeStartError> {
-        let (log, _) = RaftLog::open(&dir.join("log"), id)?;
+        let (log, _) = RaftLog::open_to_read(&dir.join("log"), id)?;
         let snapshot = Files::open(&dir.join("snapshots")).map(|files| files.newest());
         Ok(Self { log, snapshot: snapshot.map_err(|error| Halt(error.to_string())) })
     }

@@ -8,6 +8,7 @@
 //! keys of their own, apart from the entries. So a purge cannot remove anything that Raft needs to start.
 
 mod disk;
+mod migration;
 mod recovery;
 mod store;
 #[cfg(test)]
@@ -30,7 +31,7 @@ use crate::error::NodeStartError;
 use crate::form;
 use crate::types;
 
-use disk::LogDisk;
+use disk::{LogDisk, SledLog};
 use recovery::TimeBeforeLog;
 use tail::Tail;
 use writer::{LogWriter, Write};
@@ -71,9 +72,17 @@ pub(crate) struct Closed {
 }
 
 impl RaftLog {
-    /// Opens the log of node `id`. Fails if the directory belongs to another node.
+    /// Opens the log of node `id`, and migrates it if it is still in sled. Fails if the directory belongs to another node.
     pub(crate) fn open(dir: &Path, id: u64) -> Result<(Self, Closed), NodeStartError> {
-        let db = LogDisk::open(dir)?;
+        Self::on(LogDisk::open(dir, SledLog::Migrate)?, dir, id)
+    }
+
+    /// Like [`Self::open`], but only for reading. A log that is still in sled stays there.
+    pub(crate) fn open_to_read(dir: &Path, id: u64) -> Result<(Self, Closed), NodeStartError> {
+        Self::on(LogDisk::open(dir, SledLog::Keep)?, dir, id)
+    }
+
+    fn on(db: LogDisk, dir: &Path, id: u64) -> Result<(Self, Closed), NodeStartError> {
         match read::<u64>(&db, key::NODE)? {
             Some(found) if found != id => {
                 return Err(NodeStartError::OtherNode {
@@ -176,7 +185,7 @@ impl RaftLog {
     }
 }
 
-/// Checks the files of a log, and moves it to files of its own. Cheap to clone, and does not keep the log open.
+/// Checks the files of a log. Cheap to clone, and does not keep the log open.
 #[derive(Debug, Clone)]
 pub(crate) struct LogFiles(Weak<LogShared>);
 
@@ -184,14 +193,6 @@ impl LogFiles {
     /// Checks every durable byte. This is slow.
     pub(crate) fn scrub(&self) -> Result<(), durable::DbError> {
         self.0.upgrade().map_or(Ok(()), |log| log.db.scrub())
-    }
-
-    /// Returns once the log is in its files. Nothing is appended meanwhile.
-    pub(crate) async fn move_to_files(&self) -> io::Result<()> {
-        let (done, moved) = oneshot::channel();
-        let log = self.0.upgrade().ok_or_else(|| io::Error::other("the log is closed"))?;
-        RaftLog(log).send(Write::Move(done))?;
-        moved.await.map_err(io::Error::other)?.map_err(io::Error::other)
     }
 }
 

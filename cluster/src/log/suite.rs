@@ -51,7 +51,6 @@ impl SnapshotTransfer for Nothing {
 }
 
 struct SuiteBuilder {
-    has_files: bool,
     /// A log's thread that still purges would end the process if the suite removed its directory.
     opened: Arc<Mutex<Vec<(Closed, TempDir)>>>,
 }
@@ -62,9 +61,6 @@ impl StoreBuilder<TypeConfig, RaftLog, RaftAdapter> for SuiteBuilder {
     ) -> Result<((), RaftLog, RaftAdapter), openraft::StorageError<TypeConfig>> {
         let dir = tempfile::tempdir().unwrap();
         let (log, closed) = RaftLog::open(&dir.path().join("log"), 1).unwrap();
-        if self.has_files {
-            log.files().move_to_files().await.unwrap();
-        }
         let files = Arc::new(Files::open(&dir.path().join("snapshots")).unwrap());
         let (progress, _) = watch::channel(crate::machine::adapter::AppliedProgress::default());
         let adapter = RaftAdapter::new(Arc::new(RwLock::new(Nothing)), files, progress);
@@ -77,13 +73,11 @@ impl StoreBuilder<TypeConfig, RaftLog, RaftAdapter> for SuiteBuilder {
 // long after the faulty call.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_suite_of_openraft_passes() {
-    for has_files in [false, true] {
-        let opened = Arc::default();
-        Suite::test_all(SuiteBuilder { has_files, opened: Arc::clone(&opened) }).await.unwrap();
-        let opened = std::mem::take(&mut *opened.lock().unwrap());
-        for (closed, _dir) in opened {
-            closed.wait().await;
-        }
+    let opened = Arc::default();
+    Suite::test_all(SuiteBuilder { opened: Arc::clone(&opened) }).await.unwrap();
+    let opened = std::mem::take(&mut *opened.lock().unwrap());
+    for (closed, _dir) in opened {
+        closed.wait().await;
     }
 }
 

@@ -5,8 +5,10 @@ use std::path::Path;
 use futures::StreamExt;
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt};
 
-use super::{Closed, READ_BYTES_MAX, RaftLog};
+use super::{Closed, READ_BYTES_MAX, RaftLog, key};
+use crate::durable::{Db, RecordSize, WriteBatch};
 use crate::types::{Entry, LogId, Payload, StampedCommand, Vote};
+use crate::{codec, form};
 
 fn id(term: u64, index: u64) -> LogId {
     LogId::new(term.into(), index)
@@ -21,9 +23,7 @@ async fn reopen(dir: &Path, open: Option<(RaftLog, Closed)>) -> (RaftLog, Closed
     if let Some((log, closed)) = open {
         close(log, closed).await;
     }
-    let (log, closed) = RaftLog::open(dir, 1).unwrap();
-    log.files().move_to_files().await.unwrap();
-    (log, closed)
+    RaftLog::open(dir, 1).unwrap()
 }
 
 /// Waits until the log is closed. A thread that still writes would end the process when its directory is removed.
@@ -72,21 +72,48 @@ async fn a_restart_finds_vote_marks_and_entries() {
     close(log, closed).await;
 }
 
-// An upgraded node must keep its vote and its entries, whenever it is killed during the move.
-#[tokio::test]
-async fn a_log_in_sled_moves_to_files_whole() {
-    let dir = tempfile::tempdir().unwrap();
-    let (mut log, closed) = RaftLog::open(dir.path(), 1).unwrap();
-    log.save_vote(&Vote::new_committed(3, 2)).await.unwrap();
+/// Writes a log as release 0.2 has left it, and returns its entries. The first ten are purged.
+fn write_to_sled(dir: &Path) -> Vec<Entry> {
     let entries: Vec<_> = (0..30).map(|index| entry(1, index, 40_000)).collect();
-    log.blocking_append(entries.clone()).await.unwrap();
-    // A file in the place of the new directory stands for a full disk.
-    std::fs::write(dir.path().join("unfinished"), "").unwrap();
-    log.files().move_to_files().await.unwrap_err();
-    log.purge(id(1, 9)).await.unwrap();
+    let mut batch = WriteBatch::default();
+    batch.put(key::NODE, &codec::encode(&1_u64));
+    batch.put(key::VOTE, &codec::encode(&form::Vote { term: 3, node: 2, committed: true }));
+    batch.put(key::PURGED, &codec::encode(&form::LogId { term: 1, index: 9 }));
+    for entry in entries.clone() {
+        batch
+            .put(&key::entry(entry.log_id.index), &codec::encode(&form::LogEntryForm::from(entry)));
+    }
+    let db = Db::open(dir, RecordSize::Medium).unwrap();
+    db.write(batch).and_then(|()| db.make_durable()).unwrap();
+    entries
+}
+
+// Without room, the former release must still be able to start.
+#[test]
+fn a_log_in_sled_stays_if_the_disk_has_no_room() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = std::fs::File::create(dir.path().join("db")).unwrap();
+    // The file is sparse, so it takes no room itself.
+    let bytes = crate::durable::free_bytes(dir.path());
+    file.set_len(bytes).unwrap();
+    let error = RaftLog::open(dir.path(), 1).unwrap_err().to_string();
+    assert!(error.contains("MiB of free disk"), "{error}");
+    assert_eq!(file.metadata().unwrap().len(), bytes);
+    let names = std::fs::read_dir(dir.path()).unwrap().map(|entry| entry.unwrap().file_name());
+    assert_eq!(names.filter(|name| name != "journal.lock").collect::<Vec<_>>(), ["db"]);
+}
+
+// An upgraded node must keep its vote and its entries, whenever it is killed during the migration. A backup migrates nothing.
+#[tokio::test]
+async fn a_log_in_sled_migrates_whole() {
+    let dir = tempfile::tempdir().unwrap();
+    let entries = write_to_sled(dir.path());
+    let (log, closed) = RaftLog::open_to_read(dir.path(), 1).unwrap();
+    assert!(log.read(0, 99, usize::MAX).unwrap() == entries[10..]);
     close(log, closed).await;
-    std::fs::remove_file(dir.path().join("unfinished")).unwrap();
-    std::fs::create_dir(dir.path().join("unfinished")).unwrap();
+    assert!(dir.path().join("db").exists() && !dir.path().join("journal").exists());
+
+    // A kill leaves half a copy.
     std::fs::write(dir.path().join("unfinished/000000000000.frames"), "half").unwrap();
 
     let mut open = reopen(dir.path(), None).await;

@@ -18,7 +18,7 @@ use crate::durable::{self, DbError, WriteBatch};
 use crate::form;
 use crate::types::{Entry, TypeConfig};
 
-/// The most purged entries that are removed with one write. Removing thousands at once stalls the database.
+/// The most purged entries that are removed with one write. Removing thousands at once would delay appends.
 const PURGED_PER_ROUND: u64 = 64;
 /// How long the writer waits for calls before it removes more purged entries.
 const PURGE_PAUSE: Duration = Duration::from_millis(2);
@@ -33,7 +33,6 @@ pub(super) enum Write {
     Before(TimeBeforeLog),
     Truncate { from: u64, to: u64 },
     Purge(form::LogId),
-    Move(oneshot::Sender<Result<(), DbError>>),
 }
 
 pub(super) struct LogWriter {
@@ -49,7 +48,6 @@ struct FlushRound {
     batch: WriteBatch,
     appended: Vec<IOFlushed<TypeConfig>>,
     voted: Vec<oneshot::Sender<()>>,
-    moved: Vec<oneshot::Sender<Result<(), DbError>>>,
     /// True if the round changes the record about the time before the log. That record must be durable even if no
     /// other write follows.
     learned: bool,
@@ -100,11 +98,7 @@ impl LogWriter {
             for index in leftover {
                 round.batch.remove(&key::entry(index));
             }
-            let moved = std::mem::take(&mut round.moved);
             self.finish(round)?;
-            for done in moved {
-                let _ = done.send(self.db.move_to_files());
-            }
         }
     }
 
@@ -148,7 +142,6 @@ impl LogWriter {
                 round.batch.put(key::PURGED, &codec::encode(&to));
                 self.purged = Some(to.index);
             }
-            Write::Move(done) => round.moved.push(done),
         }
     }
 

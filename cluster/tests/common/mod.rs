@@ -128,8 +128,6 @@ pub(crate) struct Seat {
     pub(crate) timing: Timing,
     pub(crate) snapshot_every: u64,
     pub(crate) keep_log: u64,
-    /// False if the log stays in sled, as during an upgrade.
-    pub(crate) has_files: bool,
     /// The error of the node's clock.
     pub(crate) clock_off_ms: Arc<AtomicI64>,
 }
@@ -205,7 +203,6 @@ impl Seat {
             snapshot_every: 1_000_000,
             keep_log: 1_000_000,
             clock_off_ms: Arc::default(),
-            has_files: true,
         }
     }
 
@@ -234,9 +231,6 @@ impl Seat {
     pub(crate) async fn try_start(&self) -> Result<Node, cluster::NodeStartError> {
         let machine = Arc::new(RwLock::new(Counter::default()));
         let raft = Raft::start(self.config(), Arc::clone(&machine)).await?;
-        if self.has_files {
-            raft.move_log_to_files().await?;
-        }
         Ok(Node { seat: self.clone(), raft, machine })
     }
 }

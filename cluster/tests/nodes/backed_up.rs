@@ -9,7 +9,7 @@ use cluster::{Raft, RestoreAs, RestoreError, Role, codec};
 use futures::stream;
 
 use crate::common::{FIRST_MS, Node, Root, Seat, assert_equal, found, heavy, seats};
-use crate::stored::put;
+use crate::stored::{move_to_sled, put};
 
 const COMMANDS: u64 = 30;
 
@@ -50,7 +50,7 @@ async fn a_cluster_that_is_lost_comes_back_as_its_backup_has_it() {
         stopped.push(node.stop().await);
     }
 
-    let first = empty(&Seat { has_files: false, ..stopped[0].clone() }).await;
+    let first = empty(&stopped[0]).await;
     for damage in [0, 20, bytes.len() / 2, bytes.len() - 1] {
         let mut damaged = bytes.clone();
         damaged[damage] ^= 1;
@@ -63,6 +63,7 @@ async fn a_cluster_that_is_lost_comes_back_as_its_backup_has_it() {
     // A node that was killed during a restore may have stored its vote and nothing else.
     let seat = first.stop().await;
     let vote = (term + 5, 0_u64, true);
+    move_to_sled(&seat);
     put(&seat, b"mv", &codec::encode(&vote));
     let first = seat.start().await;
     restore(&first.raft, &bytes).await.unwrap();

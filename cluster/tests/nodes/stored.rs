@@ -7,6 +7,34 @@ use std::path::{Path, PathBuf};
 use crate::common::client::Dice;
 use crate::common::{Root, Seat, found, heavy};
 use cluster::codec;
+use cluster::durable::{Db, RecordSize, WriteBatch};
+
+/// Moves the log of a stopped node to sled, where release 0.2 had it and where a test can change single records. The next
+/// start migrates it.
+pub(crate) fn move_to_sled(seat: &Seat) {
+    let number =
+        |bytes: &[u8]| usize::try_from(u64::from_le_bytes(bytes[..8].try_into().unwrap())).unwrap();
+    let dir = seat.dir.join("log");
+    let mut files: Vec<_> =
+        fs::read_dir(dir.join("journal")).unwrap().map(|file| file.unwrap().path()).collect();
+    files.sort();
+    let frames: Vec<u8> = files.iter().flat_map(|file| fs::read(file).unwrap()).collect();
+    let (mut frames, mut batch) = (&frames[..], WriteBatch::default());
+    while !frames.is_empty() {
+        let mut body;
+        (body, frames) = frames[24..].split_at(number(frames));
+        while let [key_bytes, rest @ ..] = body {
+            let (key, rest) = rest.split_at(usize::from(*key_bytes));
+            let length = number(rest).checked_sub(1);
+            let value;
+            (value, body) = rest[8..].split_at(length.unwrap_or(0));
+            if length.is_some() { batch.put(key, value) } else { batch.remove(key) }
+        }
+    }
+    fs::remove_dir_all(&dir).unwrap();
+    let db = Db::open(&dir, RecordSize::Medium).unwrap();
+    db.write(batch).and_then(|()| db.make_durable()).unwrap();
+}
 
 /// Opens the log's database with sled directly, in order to damage it.
 fn raw(seat: &Seat) -> sled::Db {
@@ -27,7 +55,7 @@ fn raw(seat: &Seat) -> sled::Db {
 /// several chunks.
 async fn used(root: &Root) -> Seat {
     let mut seat = Seat::new(1, root.path());
-    (seat.snapshot_every, seat.keep_log, seat.has_files) = (30, 10, false);
+    (seat.snapshot_every, seat.keep_log) = (30, 10);
     let nodes = found(std::slice::from_ref(&seat)).await;
     for id in 0..75 {
         let bytes = if id % 9 == 0 { 70_000 } else { 10 };
@@ -39,6 +67,7 @@ async fn used(root: &Root) -> Seat {
     for node in nodes {
         node.stop().await;
     }
+    move_to_sled(&seat);
     // Purged entries are removed little by little. Remove the rest now, because nothing would read them and notice
     // the damage.
     let db = raw(&seat);
@@ -112,7 +141,6 @@ async fn a_bit_flipped_in_any_record_of_the_log_is_named() {
 
 /// Stores a value through the database, so that its checksum is right.
 pub(crate) fn put(seat: &Seat, key: &[u8], value: &[u8]) {
-    use cluster::durable::{Db, RecordSize, WriteBatch};
     let db = Db::open(&seat.dir.join("log"), RecordSize::Medium).unwrap();
     let mut batch = WriteBatch::default();
     batch.put(key, value);
