@@ -316,8 +316,7 @@ pub const SENT_ITEMS_MAX: usize = 20_000;
 pub const HIDDEN_ITEMS_MAX: usize = 500;
 /// Bytes of the id of a hidden item, and of the code and the parameters of a node's error.
 pub const CONDITION_BYTES_MAX: usize = 8 << 10;
-/// Units of one listing that are unlikely to be a single purchase. Up to release 0.2, a smaller difference was no
-/// drift.
+/// Units of one listing that are unlikely to be a single purchase.
 pub const DRIFT_MIN: i64 = 3;
 /// How far the clocks of a channel and of the cluster may be apart. Units that were sold or put back on sale within
 /// this time of a reading may or may not be in it.

@@ -4,7 +4,7 @@
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | [`machine`] | [`Engine`], the replicated [`Data`], versions and invariants |
+//! | [`machine`] | [`Engine`], the replicated [`Data`] and its invariants |
 //! | `steps` | the timers and derived updates around each command |
 //! | `facts` | the rules for events that channels report |
 //! | [`order`] | sales that several channels report, and the index of orders |

@@ -160,7 +160,6 @@ impl Engine {
             self.dues.wakes.first().map(|(time, ..)| time),
             self.holds.first().map(|(time, _)| *time),
             self.held_ends.first().map(|(time, _)| *time).filter(|time| *time < Millis::MAX),
-            data.restore_deadline(),
             self.next_retry().map(|(time, _)| time),
             data.catalogues.awaits_until(),
             self.opens_at(),

@@ -44,7 +44,6 @@ mod jobs;
 use core::ops::Deref;
 
 use rules::command::Segment;
-use rules::machine::versions::{FIRST, Versions};
 use rules::order::OrderIndex;
 
 pub use rules::*;
@@ -62,16 +61,10 @@ impl Deref for State {
 }
 
 impl State {
-    /// An empty state with the rules of this release.
+    /// An empty state.
     #[must_use]
     pub fn current() -> Self {
         Self::new(Data::default())
-    }
-
-    /// The state before the first entry of a log. It has the rules of release 0.2 until the log switches them.
-    #[must_use]
-    pub fn for_replay() -> Self {
-        Self::new(Data { versions: Versions::using(FIRST), ..Data::default() })
     }
 
     /// Restores a state from a snapshot.

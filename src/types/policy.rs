@@ -153,6 +153,12 @@ impl Policy {
         self.skus.contains(sku) || !sku.is_ascii() && self.skus.contains(&*composed(sku))
     }
 
+    /// Returns true if its selection or its pattern matches a SKU.
+    #[must_use]
+    pub fn applies_to(&self, sku: &str) -> bool {
+        if self.skus.is_empty() { matches_sku(&self.sku, sku) } else { self.selects(sku) }
+    }
+
     /// The channels that it names.
     pub fn channels(&self) -> impl Iterator<Item = &str> {
         let weighed = match &self.weights {

@@ -179,7 +179,7 @@ pub(crate) static BUGS: &[Bug] = &[
         file: "src/rules/allocation/mod.rs",
         right: "(over - self.saleable_at(part, None, location, true).positive()).ceil()",
         wrong: "over.floor().min(0)",
-        caught_by: state("scripts::allocation::kits_of_release_0_3"),
+        caught_by: state("scripts::allocation::a_kit_gives_way"),
     },
     Bug {
         breaks: "the units in the share of a kit are in no other share",

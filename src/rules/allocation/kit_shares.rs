@@ -159,7 +159,7 @@ impl Engine {
     /// Divides the stock of the changed components, and marks the SKUs whose shares follow from that.
     pub(crate) fn divide_among_kits(&mut self, work: &mut Work) {
         let kits = &self.data.kits;
-        if self.before_0_4() || kits.recipes().is_empty() && kits.shares.is_empty() {
+        if kits.recipes().is_empty() && kits.shares.is_empty() {
             return;
         }
         let mut done = BTreeSet::new();

@@ -321,11 +321,11 @@ impl Data {
                     None => (min, RaiseLimit::Unknown),
                     Some(room) => {
                         let room = room.saturating_sub(listing.missing() + listing.doubtful());
-                        let max = if self.awaits_lost_push(listing, room) { min } else { room };
+                        let max = if listing.awaits_lost_push(room) { min } else { room };
                         (max.clamp(min, uncapped), RaiseLimit::To(room))
                     }
                 };
-        } else if let Some(room) = self.room_beside_doubt(channel, listing, uncapped)
+        } else if let Some(room) = room_beside_doubt(channel, listing, uncapped)
             && uncapped > min
         {
             (allocation.desired, allocation.room) = (room.max(min), RaiseLimit::Doubtful(room));
@@ -344,28 +344,6 @@ impl Data {
                 test.target(&channel.definition, allocation.desired, allocation.uncapped);
         }
         Some(allocation)
-    }
-
-    /// The highest quantity to which a listing of shared stock may be raised, if an unanswered push may hide its sales.
-    /// The quantities of that push are always allowed: otherwise a lost feed would keep a listing sold out for half an hour.
-    fn room_beside_doubt(&self, channel: &Channel, listing: &Listing, target: i64) -> Option<i64> {
-        if self.before_0_5() {
-            return None;
-        }
-        let room = (target - listing.doubtful()).max(listing.range.unanswered()?.max);
-        (room < target && !channel.definition.shows_on_hand()).then_some(room)
-    }
-
-    /// Returns true if a split listing must not be raised at all, because a lost push may still set more than its `room`.
-    /// The same holds if a lost feed could raise it: that may have happened, and the units may be sold.
-    #[must_use]
-    pub fn awaits_lost_push(&self, listing: &Listing, room: i64) -> bool {
-        if self.before_0_4() {
-            return listing.range.unanswered().is_some_and(|push| push.max > room);
-        }
-        listing.range.unanswered().is_some_and(|push| {
-            push.max > room || push.has_feed() && Some(push.max) > listing.shown_min()
-        })
     }
 
     /// Returns true if a listing shows less than nothing, and the ledger agrees that units are owed. To set it to 0
@@ -581,7 +559,7 @@ impl Data {
         // No shipment raises a listing that was set to 0.
         let shipped =
             |units: i64| if units > 0 { units + resalable(channel, listing) } else { units };
-        let exposure = self.shown_exposure(listing).map(shipped);
+        let exposure = shown_exposure(listing).map(shipped);
         if channel.definition.pushes {
             exposure
         } else {
@@ -593,21 +571,7 @@ impl Data {
     /// reading.
     #[must_use]
     pub fn exposure(&self, channel: &str, listing: &Listing) -> Option<i64> {
-        if self.shows_on_hand(channel) { Some(0) } else { self.shown_exposure(listing) }
-    }
-
-    /// A listing's exposure, with the restocks that may have come on top of its push in flight.
-    fn shown_exposure(&self, listing: &Listing) -> Option<i64> {
-        if self.before_0_4() {
-            return Some(listing.exposure()?.max(0));
-        }
-        let restocked = listing.push.in_flight().map_or(0, |push| {
-            push.quantity
-                + listing.range.since_request().restocked
-                + listing.missing()
-                + listing.doubtful()
-        });
-        Some(listing.exposure()?.max(restocked))
+        if self.shows_on_hand(channel) { Some(0) } else { shown_exposure(listing) }
     }
 
     /// The listings at a location that sell a SKU, alone or as a part of a kit, except one.
@@ -723,4 +687,22 @@ impl Data {
     pub fn takes_split_stock(&self, sku: &str) -> bool {
         self.is_split(sku) || self.kits.parts(sku).iter().any(|(part, _)| self.is_split(part))
     }
+}
+
+/// The highest quantity to which a listing of shared stock may be raised, if an unanswered push may hide its sales.
+/// The quantities of that push are always allowed: otherwise a lost feed would keep a listing sold out for half an hour.
+fn room_beside_doubt(channel: &Channel, listing: &Listing, target: i64) -> Option<i64> {
+    let room = (target - listing.doubtful()).max(listing.range.unanswered()?.max);
+    (room < target && !channel.definition.shows_on_hand()).then_some(room)
+}
+
+/// A listing's exposure, with the restocks that may have come on top of its push in flight.
+fn shown_exposure(listing: &Listing) -> Option<i64> {
+    let restocked = listing.push.in_flight().map_or(0, |push| {
+        push.quantity
+            + listing.range.since_request().restocked
+            + listing.missing()
+            + listing.doubtful()
+    });
+    Some(listing.exposure()?.max(restocked))
 }

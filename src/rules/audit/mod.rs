@@ -15,10 +15,10 @@ mod owned;
 
 use alloc::sync::Arc;
 
+use crate::Reply;
 use crate::limits::{AUDIT_BATCH_MAX, FINDINGS_MAX};
 use crate::listing::ListingId;
 use crate::machine::{Engine, Work};
-use crate::{Millis, Reply};
 pub use listings::TargetRange;
 pub use stored::audit::finding::{
     Defect, Deviation, Finding, FindingSubject, Obstacle, Uncontrolled,
@@ -46,13 +46,6 @@ pub fn bound_findings(findings: &mut Findings) -> Option<AuditGap> {
 }
 
 impl Engine {
-    fn request_readings(&mut self, now: Millis) {
-        if self.before_0_5() {
-            return;
-        }
-        self.data.audits_mut().requested_at = now;
-    }
-
     /// Records a step of the audit of a channel, or of the ledger if `channel` is `None`.
     pub fn audit_event(
         &mut self,
@@ -61,7 +54,7 @@ impl Engine {
         event: AuditEvent,
     ) -> Reply {
         if channel.is_none() && event == AuditEvent::Requested {
-            self.request_readings(work.stamp.now);
+            self.data.audits_mut().requested_at = work.stamp.now;
         }
         let (data, now) = (&mut self.data, work.stamp.now);
         let audit = match channel {

@@ -9,15 +9,15 @@ use alloc::collections::BTreeMap;
 
 use super::{Defect, Finding, FindingSubject};
 use crate::command::Fact;
+use crate::facts::with_distinct_id;
 use crate::limits::{CLOCKS_APART_MS, ORDER_KEEP_MS, QUANTITY_MAX, RESERVATION_TTL_MAX_MS};
 use crate::listing::ListingId;
 use crate::order::{LineImage, Order, OrderId, OrderLine, OrderTraits};
 use crate::sync::held::UnpaidOrder;
-use crate::{Amount, Data, Engine, Id};
+use crate::{Amount, Data, Engine, Id, Millis};
 
 /// Lets a listed fact replace what an order has. Unlike the intake, it wins against a stored image of the same version.
-fn overlay(engine: &Engine, order: &mut Order, fact: &Fact) {
-    let now = engine.data.now;
+fn overlay(order: &mut Order, fact: &Fact, now: Millis) {
     let bounded = |units: i64| units.clamp(0, QUANTITY_MAX);
     match fact {
         Fact::Image { version, whole: is_complete, lines, traits, .. }
@@ -25,7 +25,7 @@ fn overlay(engine: &Engine, order: &mut Order, fact: &Fact) {
         {
             let (version, is_new) = ((*version).max(1), order.version() == 0);
             let is_before = order.is_before(version);
-            let precision = engine.precision(traits.as_deref());
+            let precision = traits.as_ref().map(|traits| traits.precision).unwrap_or_default();
             for image in lines {
                 let line = order.lines.entry(image.id.clone()).or_default();
                 let [quantity, fulfilled, returned] =
@@ -52,14 +52,14 @@ fn overlay(engine: &Engine, order: &mut Order, fact: &Fact) {
         Fact::Removals { version, lines, .. } => {
             let is_before = order.is_before(*version);
             for reported in lines {
-                let renamed = engine.with_distinct_id(order, reported);
+                let renamed = with_distinct_id(order, reported);
                 let removal = renamed.as_ref().unwrap_or(reported);
                 let line = order.lines.entry(removal.line.clone()).or_default();
                 let units = bounded(removal.quantity);
                 let known =
                     line.removals.entry(removal.id.clone()).or_insert((removal.removal, units));
                 known.1 = known.1.min(units);
-                engine.record_cancellation_time(line, removal, *version);
+                line.date_cancellation(*version, removal);
                 line.early.extend(is_before.then(|| removal.id.clone()));
             }
         }
@@ -150,7 +150,7 @@ impl Engine {
         let stored = stored.unwrap_or_else(|| Order { since, ..Order::default() });
         let mut listed = stored.clone();
         for fact in facts {
-            overlay(self, &mut listed, fact);
+            overlay(&mut listed, fact, self.data.now);
         }
         let image = |id: &str| images.iter().find(|image| image.id == id);
         let sku_of = |image: &LineImage| {

@@ -9,9 +9,12 @@ owns! {
 }
 
 impl GuardedData {
-    /// Sets the time from which audits are expected.
+    /// Sets the time from which audits are expected, unless it is set.
     pub(crate) const fn begin_audits(&mut self, now: Millis) {
-        self.audits_mut().since = now;
+        let audits = self.audits_mut();
+        if audits.since == 0 {
+            audits.since = now;
+        }
     }
 
     /// Drops the audits of a removed channel.

@@ -301,7 +301,7 @@ impl Engine {
             let summary = format!("{sku}: {} → {} at {location}", before.on_hand, after.on_hand);
             Effect::new("Counted", sku, summary, Ok(alloc::vec![row]))
         } else if parts.iter().all(|(_, each)| each.is_whole()) {
-            movement_effect(request, self.rows_of_movements(work, first, Some(request.key)))
+            movement_effect(request, Self::rows_of_movements(work, first, Some(request.key)))
         } else {
             let stocked = parts.into_iter().filter(|(part, _)| !self.data.is_stockless(part));
             let rows = stocked.map(|(part, each)| component_row(work, request, part, each));
@@ -435,7 +435,7 @@ impl Engine {
     ) -> Result<Effect, String> {
         let first = work.effects.movements.len();
         self.take_return(work, &order, goods.clone())?;
-        let rows = self.rows_of_movements(work, first, None).into_iter();
+        let rows = Self::rows_of_movements(work, first, None).into_iter();
         let movements = rows.filter_map(|row| match row {
             UndoRow::Moved(moved) if moved.kind == MovementKind::Return => Some(moved),
             _ => None,

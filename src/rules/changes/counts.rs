@@ -154,9 +154,6 @@ impl Engine {
         movement: &NewMovement<'_>,
         previous: Option<LevelCount>,
     ) -> Result<(), MovementRejection> {
-        if self.before_0_4() {
-            return self.undo_only_count(work, movement, previous);
-        }
         let (NewMovement { sku, location, .. }, data) = (movement, &self.data);
         let mut counts = data.counts(sku, location);
         let own = data.position(&counts, row).map(|own| counts.remove(own));

@@ -43,7 +43,7 @@ impl Engine {
     /// Adds the movements of this command from the number `first` on to a change, so that its undo takes them back.
     pub(crate) fn add_to_change(&mut self, work: &Work, change: u64, first: usize) {
         let added = if change == work.stamp.index { 0 } else { work.stamp.index };
-        let rows = self.rows_of_movements(work, first, None).into_iter();
+        let rows = Self::rows_of_movements(work, first, None).into_iter();
         self.data.changes_mut().keep(change, &rows.map(|row| row.added_at(added)).collect());
     }
 }

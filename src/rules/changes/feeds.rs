@@ -45,9 +45,6 @@ impl Engine {
     }
 
     fn confirm_feed(&mut self, name: &str, now: Millis) {
-        if self.before_0_4() {
-            return;
-        }
         // A repetition of a held or rejected file confirms nothing.
         if let Some(feed) = Arc::make_mut(&mut self.data.changes_mut().feeds).get_mut(name)
             && feed.digest.is_none()

@@ -92,9 +92,6 @@ impl Data {
 
     /// The uncounted units that the removal of a listing takes off sale.
     fn unlinked_units(&self, gone: &SkuListing) -> Option<(SkuListing, i64)> {
-        if self.before_0_5() {
-            return None;
-        }
         let leaving = self
             .listed_on(&gone.channel, &gone.sku)
             .map(|(_, listing)| listing.get())
@@ -173,7 +170,7 @@ impl Engine {
             let SkuListing { sku, channel, spec } = gone.clone();
             let is_gone =
                 self.data.channels.get(&channel).is_none_or(|shop| shop.leaving.is_some());
-            if is_gone && !self.before_0_5() {
+            if is_gone {
                 return Err(alloc::format!("there is no channel {channel:?}"));
             }
             for (id, spec) in self.assign(&sku, &channel, alloc::vec![spec], false, true)? {

@@ -24,9 +24,6 @@ impl Engine {
         rows: ChangeRows,
         done: &mut Vec<UndoRow>,
     ) -> Result<MovementOutcome, String> {
-        if self.before_0_3() {
-            return Err("not all nodes know going live as a change yet".into());
-        }
         let changes = self.data.changes_mut();
         // A late repetition must not end a shadow mode that began since.
         let Some(change) = changes.by_id.get(&id).filter(|change| !change.is_finished()) else {

@@ -17,14 +17,12 @@
 //! | `undo` | the opposite of each row |
 //! | `feeds` | sources that send their levels again and again |
 //! | `stocktakes` | counts that a team collects |
-//! | `legacy` | the rules of earlier releases |
 
 mod actions;
 mod counts;
 pub mod documents;
 mod edits;
 mod feeds;
-mod legacy;
 mod listings;
 mod live;
 mod owned;
@@ -66,9 +64,6 @@ pub use stored::changes::{
 impl Engine {
     /// Carries out a step.
     pub fn change_step(&mut self, work: &mut Work, step: ChangeStep) -> Reply {
-        if self.before_0_3() {
-            return Reply::Rejected("not all nodes know changes yet".into());
-        }
         match step {
             ChangeStep::Begin(header) => Reply::Begun { change: self.begin(work, header) },
             ChangeStep::Piece { change, through, rows } => self.chunk(work, change, through, rows),
@@ -178,7 +173,7 @@ impl Engine {
                     }
                     let before = work.effects.movements.len();
                     let outcome = self.movement(work, request);
-                    done.extend(self.rows_of_movements(work, before, Some(request.key)));
+                    done.extend(Self::rows_of_movements(work, before, Some(request.key)));
                     outcome
                 };
                 requests.iter().map(record).collect()

@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 use super::undo::UndoRow;
 use crate::MovementOutcome;
 use crate::ledger::{MovementKind, MovementRejection, Occurrence};
-use crate::limits::{DOCUMENT_LINES_MAX, QUANTITY_MAX, RECEIPT_KEEP_MS, RECEIPT_LINES_MAX};
+use crate::limits::{DOCUMENT_LINES_MAX, QUANTITY_MAX, RECEIPT_KEEP_MS};
 use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
@@ -100,7 +100,6 @@ impl Engine {
         previous.follow(&self.data.names.renames);
         let (mut receipt, before) = (previous.clone(), work.effects.movements.len());
         let cause = alloc::format!("change:{change}");
-        let lines_max = if self.before_0_5() { RECEIPT_LINES_MAX } else { DOCUMENT_LINES_MAX };
         let document = self.data.document_undo(reference);
         let mut outcomes = Vec::new();
         for reported in lines {
@@ -110,7 +109,7 @@ impl Engine {
                 .changes
                 .add_singles([reference, &reported.sku, &reported.location], &mut receipt_line);
             let mut line = receipt_line.clone();
-            let recorded = if receipt.lines.len() < lines_max {
+            let recorded = if receipt.lines.len() < DOCUMENT_LINES_MAX {
                 let elsewhere = self.data.unexpected_elsewhere(reference, &receipt, reported);
                 self.receive_line(
                     work,
@@ -136,20 +135,18 @@ impl Engine {
                 receipt.lines.insert(key, line);
             }
         }
-        let has_moved = !self.before_0_5() && work.effects.movements.len() > before;
+        let has_moved = work.effects.movements.len() > before;
         if receipt != previous || has_moved {
             (receipt.change, receipt.retained_until) = (change, work.stamp.now + RECEIPT_KEEP_MS);
             self.data.changes_mut().put_receipt(reference, &receipt);
-            done.extend(self.rows_of_movements(work, before, None));
+            done.extend(Self::rows_of_movements(work, before, None));
             done.push(UndoRow::Receipt { reference: reference.into(), previous });
-            if !self.before_0_5() {
-                self.data.undo_corrections_as_transfers(reference, done);
-                done.insert(0, UndoRow::Document(Box::new(document)));
-                self.record_document_change(work, reference, change);
-                let document = self.data.changes_mut().update_document(reference, work.stamp);
-                for (sku, location) in receipt.lines.keys() {
-                    document.line_mut(sku, location);
-                }
+            self.data.undo_corrections_as_transfers(reference, done);
+            done.insert(0, UndoRow::Document(Box::new(document)));
+            self.record_document_change(work, reference, change);
+            let document = self.data.changes_mut().update_document(reference, work.stamp);
+            for (sku, location) in receipt.lines.keys() {
+                document.line_mut(sku, location);
             }
         }
         outcomes
@@ -233,9 +230,6 @@ impl Engine {
         arrival: &mut Arrival,
         done: &mut Vec<UndoRow>,
     ) -> Result<(), MovementRejection> {
-        if self.before_0_4() {
-            return self.change_arrival_by_newest_count(work, receipt, arrival);
-        }
         let NewMovement { sku, location, quantity: more, .. } = *receipt;
         let today = Occurrence::new(sku, work.stamp.index, work.stamp.now);
         if more != 0 {

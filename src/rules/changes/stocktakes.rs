@@ -121,9 +121,6 @@ impl Engine {
         work: &Work,
         request: StocktakeRequest,
     ) -> Result<(), String> {
-        if self.before_0_5() {
-            return Err("not all nodes know stocktakes yet".into());
-        }
         match request {
             StocktakeRequest::Open { location, skus } => {
                 self.open_stocktake(work, &location, &skus)

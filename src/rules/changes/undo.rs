@@ -14,7 +14,7 @@ use stored::changes::actions::TakenReturn;
 
 use super::counts::{COUNT_UNDONE, WAS_COUNTED};
 use super::{ChangeKind, Receipt, Undo};
-use crate::ledger::{MovementKind, MovementRejection, Occurrence, SkuAt};
+use crate::ledger::{MovementKind, Occurrence, SkuAt};
 use crate::limits::UNDONE_PER_COMMAND_MAX;
 use crate::machine::{Engine, Work};
 use crate::order::OrderSet;
@@ -30,17 +30,9 @@ type OrderedUnits = BTreeMap<String, BTreeMap<Id, Amount>>;
 impl Engine {
     /// The undo rows for a command's movements, from position `first` on. Omits the adjustments
     /// that offset a movement which a count already includes: they belong to that count.
-    pub(super) fn rows_of_movements(
-        &self,
-        work: &Work,
-        first: usize,
-        key: Option<Key>,
-    ) -> Vec<UndoRow> {
+    pub(super) fn rows_of_movements(work: &Work, first: usize, key: Option<Key>) -> Vec<UndoRow> {
         let movements = work.effects.movements.iter().skip(first);
         let own = movements.filter(|movement| movement.reason.as_deref() != Some(WAS_COUNTED));
-        if self.before_0_4() {
-            return own.map(|movement| UndoRow::of(movement, key)).collect();
-        }
         let rows = own.map(|movement| {
             let row = UndoRow::of(movement, key);
             let is_placed = movement.kind.changes_on_hand();
@@ -110,12 +102,12 @@ impl Engine {
     fn undo_rows(&mut self, work: &mut Work, id: u64, rows: Vec<UndoRow>) {
         let Some(change) = self.data.changes.by_id.get(&id) else { return };
         let (mut undo, mut waiting) = (change.undo.clone().unwrap_or_default(), Vec::new());
-        // Before release 0.4, the counted goods of a receipt stay for good.
+        // The undo of a receipt ends at once, because its reference is put back as a whole.
         let may_wait = change.header.kind != ChangeKind::Receipt;
         let mut ordered = OrderedUnits::new();
         for retained in rows {
             let (named, row) = (retained.named(id), retained.renamed(&self.data.names.renames, id));
-            match self.obstacle(id, &named, &row) {
+            match self.obstacle(&named, &row) {
                 Some(reason) if may_wait => {
                     undo.waits.add(reason);
                     waiting.push(retained);
@@ -133,10 +125,7 @@ impl Engine {
     }
 
     /// Says what has overruled a row since.
-    fn obstacle(&self, change: u64, named: &SkuAt, row: &UndoRow) -> Option<String> {
-        if self.before_0_4() && matches!(row, UndoRow::Count { .. } | UndoRow::Moved(_)) {
-            return self.obstacle_by_newest_count(change, row);
-        }
+    fn obstacle(&self, named: &SkuAt, row: &UndoRow) -> Option<String> {
         match row {
             UndoRow::Count { sku, location, .. } => {
                 let later = self.data.later_count(named, sku, location)?;
@@ -151,7 +140,7 @@ impl Engine {
         }
     }
 
-    pub(super) fn counted_since(&self, sku: &str, location: &str, later: u64) -> String {
+    fn counted_since(&self, sku: &str, location: &str, later: u64) -> String {
         if self.data.changes.by_id.get(&later).is_some_and(|later| later.header.action.is_none()) {
             alloc::format!("{sku:?} at {location}: change {later} has counted it since")
         } else {
@@ -191,7 +180,7 @@ impl Engine {
             }
             UndoRow::Moved(moved) => self.undo_moved(work, change, named, &moved, ordered),
             UndoRow::Receipt { reference, previous } => {
-                self.undo_receipt(change, &reference, previous);
+                self.undo_receipt(&reference, previous);
                 Ok(())
             }
             UndoRow::Status { sku, previous } => {
@@ -250,10 +239,7 @@ impl Engine {
     }
 
     /// Puts a receipt back as it was before a change.
-    fn undo_receipt(&mut self, change: u64, reference: &str, mut previous: Receipt) {
-        if self.before_0_4() {
-            return self.undo_receipt_but_counted_goods(change, reference, previous);
-        }
+    fn undo_receipt(&mut self, reference: &str, mut previous: Receipt) {
         previous.retained_until =
             self.data.changes.receipt(reference).unwrap_or_default().retained_until;
         self.data.changes_mut().put_receipt(reference, &previous);
@@ -262,9 +248,6 @@ impl Engine {
     /// The committed units of a level that belong to no order.
     fn unordered_units(&self, sku: &str, location: &str, ordered: &mut OrderedUnits) -> Amount {
         let level = self.data.level(sku, location).unwrap_or_default();
-        if self.before_0_4() {
-            return level.committed.into();
-        }
         let ordered = ordered.entry(sku.into()).or_insert_with(|| {
             let open: Vec<u64> = self.order_index.ranks(OrderSet::OpenOf(sku), None).collect();
             let all = self.data.ordered_units(&open).into_iter();
@@ -272,9 +255,6 @@ impl Engine {
                 .collect()
         });
         let of_orders = ordered.get(location).copied().unwrap_or_default();
-        if self.before_0_5() {
-            return level.committed.saturating_sub(of_orders.floor()).into();
-        }
         level.exact_committed() - of_orders
     }
 
@@ -325,7 +305,7 @@ impl Engine {
                 ..NewMovement::new(work, *kind, sku, 0, location, &cause).of_amount(*amount)
             };
             let recorded = if *kind == Adjustment {
-                self.undo_adjustment(work, &movement, &occurrence).map(|later| count = later)
+                self.correct(work, &movement, &occurrence).map(|later| count = later)
             } else {
                 self.record_and_observe(work, &movement)
             };
@@ -358,18 +338,5 @@ impl Engine {
             }
             _ => Ok(()),
         }
-    }
-
-    /// Records the opposite of a movement. Returns the log index of a later count that has overruled it.
-    fn undo_adjustment(
-        &mut self,
-        work: &mut Work,
-        movement: &NewMovement<'_>,
-        undone: &Occurrence,
-    ) -> Result<Option<u64>, MovementRejection> {
-        if self.before_0_4() {
-            return self.record_and_observe(work, movement).map(|()| None);
-        }
-        self.correct(work, movement, undone)
     }
 }

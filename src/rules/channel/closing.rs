@@ -35,9 +35,6 @@ impl Data {
 impl Engine {
     /// Closes a channel, or gives its closure another end.
     pub fn close_channel(&mut self, work: &mut Work, name: &str, until: Option<Millis>) -> Reply {
-        if self.before_0_3() {
-            return Reply::Rejected("not all nodes can close a channel yet".into());
-        }
         let now = work.stamp.now;
         let Some(channel) = self.data.channels_mut().get_mut(name) else {
             return Reply::Rejected(format!("there is no channel {name:?}"));

@@ -11,7 +11,6 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 
 use crate::Reply;
-use crate::channel::webhook_route::RouteEvent;
 use crate::channel::{Definition, Reading};
 use crate::limits::CHANNELS_MAX;
 use crate::links::catalogue::{CatalogueRequest, LinkMode};
@@ -60,7 +59,9 @@ impl Engine {
             ConnectionEvent::Subscribed { check, made } => {
                 notices = self.subscribed(work, channel, check, &made);
             }
-            ConnectionEvent::Route(event) => return self.route_event(channel, event),
+            ConnectionEvent::Route(event) => {
+                return all.watches.entry(channel.into()).or_default().route_event(event);
+            }
             ConnectionEvent::Ends { at, reason } => {
                 let watch = all.watches.entry(channel.into()).or_default();
                 notices.extend((watch.announced.replace(at) != Some(at)).then_some(reason));
@@ -70,13 +71,6 @@ impl Engine {
             |reason| (String::new(), NoticeEvent::Connection { channel: channel.into(), reason });
         work.notices.extend(notices.into_iter().map(notice));
         Reply::Done
-    }
-
-    fn route_event(&mut self, channel: &str, event: RouteEvent) -> Reply {
-        if self.before_0_4() {
-            return Reply::Done;
-        }
-        self.data.connections_mut().watches.entry(channel.into()).or_default().route_event(event)
     }
 
     /// Stores a connection, and defines its channel.
@@ -113,7 +107,7 @@ impl Engine {
         let is_same_shop = known.map_or(is_same_url, |old| is_moved || old.account == account);
         definition.shadow = !is_same_shop || former.is_none_or(|channel| channel.definition.shadow);
         // A channel that only sends events has no catalogue, orders or quantities to read.
-        definition.shadow &= self.before_0_5() || definition.fetches || definition.pushes;
+        definition.shadow &= definition.fetches || definition.pushes;
         let first = if definition.shadow { Stage::Catalogue } else { Stage::Done };
         let stage = known.filter(|_| is_same_shop).map_or(first, |old| old.stage);
         let opened = known.map_or(0, |old| old.opened);

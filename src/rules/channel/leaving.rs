@@ -13,7 +13,7 @@
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use crate::channel::{Channel, Leaving};
+use crate::channel::Leaving;
 use crate::command::ListingSpec;
 use crate::limits::{CHANNELS_MAX, WALKED_SKUS_MAX};
 use crate::links::names::ItemId;
@@ -41,9 +41,8 @@ impl Engine {
                  there, then repeat this with abandon=true"
             ));
         }
-        let progressed = self.removal_timer(now);
         if let Some(channel) = self.data.channels_mut().get_mut(name) {
-            channel.leaving = Some(Leaving { since, is_abandoned, progressed });
+            channel.leaving = Some(Leaving { since, is_abandoned, progressed: Some(now) });
         }
         self.retry_failed_now(work, name);
         self.walk(work);
@@ -51,19 +50,8 @@ impl Engine {
         Reply::Done
     }
 
-    /// The time from which a removal without progress times out.
-    fn removal_timer(&self, now: Millis) -> Option<Millis> {
-        if self.before_0_4() {
-            return None;
-        }
-        Some(now)
-    }
-
     /// Retries the failed listings of a channel that is being removed. They would otherwise wait for up to a day.
     fn retry_failed_now(&mut self, work: &mut Work, channel: &str) {
-        if self.before_0_4() {
-            return;
-        }
         let failed = self.failures().of(channel).take(WALKED_SKUS_MAX);
         for id in failed.map(|(_, listing)| ListingId::parse(channel, listing)).collect::<Vec<_>>()
         {
@@ -71,17 +59,11 @@ impl Engine {
         }
     }
 
-    /// The time at which a stalled removal ends. That of a shop never does, because its units would go on sale elsewhere.
-    #[must_use]
-    pub fn removal_deadline(&self, channel: &Channel) -> Option<Millis> {
-        if self.keeps_missing(channel) { None } else { channel.leaving?.deadline() }
-    }
-
     /// The earliest deadline of a removal, and its channel.
     #[must_use]
     pub fn next_removal_deadline(&self) -> Option<(Millis, &String)> {
         let channels = self.data.channels.iter();
-        channels.filter_map(|(name, channel)| Some((self.removal_deadline(channel)?, name))).min()
+        channels.filter_map(|(name, channel)| Some((channel.removal_deadline()?, name))).min()
     }
 
     /// Abandons the channel with that deadline.

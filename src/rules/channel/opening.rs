@@ -18,9 +18,6 @@ impl Data {
     /// Returns true for a connected shop that has not gone live. Its listings take no share, and hold no units.
     #[must_use]
     pub fn is_on_trial(&self, name: &str) -> bool {
-        if self.before_0_4() {
-            return false;
-        }
         self.connections.by_channel.contains_key(name)
             && self.channels.get(name).is_some_and(|channel| {
                 channel.definition.shadow && channel.pushed.is_none() && channel.leaving.is_none()
@@ -55,7 +52,7 @@ impl Data {
 impl Engine {
     /// Ends the last stage of a connection. `change` is set if the shop gave the opening count.
     pub(super) fn open_connection(&mut self, work: &mut Work, channel: &str, change: Option<u64>) {
-        let opened = self.opening_time();
+        let opened = self.data.now;
         let locations = self.data.channels.get(channel).into_iter().flat_map(Channel::locations);
         let mirrors = locations.filter(|at| self.data.location_kinds.mirrors.contains_key(*at));
         let mirrors = mirrors.cloned().collect();
@@ -72,14 +69,6 @@ impl Engine {
         if !core::mem::take(&mut connection.backlog).is_empty() {
             self.walk(work);
         }
-    }
-
-    /// The time that a connection stores when it opens.
-    fn opening_time(&self) -> Millis {
-        if self.before_0_4() {
-            return 0;
-        }
-        self.data.now
     }
 
     /// Keeps the units of a connecting shop's earlier orders on sale. The ledger's count may lack them already.

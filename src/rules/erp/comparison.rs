@@ -54,9 +54,6 @@ impl Engine {
         row: &OnHand,
         began: Millis,
     ) -> Option<String> {
-        if self.before_0_3() {
-            return None;
-        }
         let data = &self.data;
         let channel_state =
             data.channels.get(channel).filter(|channel| channel.definition.shows_on_hand())?;
@@ -107,7 +104,7 @@ impl Engine {
                 .any(|ListingId { key, .. }| key.channel() == channel);
         let erp = channel_state.erp;
         // A future master keeps the decision as a rejection.
-        let can_overrule = self.before_0_5() || channel_state.definition.pushes;
+        let can_overrule = channel_state.definition.pushes;
         self.comparison(channel, &sku, location, |compared| compared.followed = None);
         if can_overrule
             && self.comparison(channel, &sku, location, |compared| compared.is_overruled(&erp))
@@ -188,9 +185,6 @@ impl Engine {
 
     /// Ends the comparisons of a SKU whose product in an ERP stands for another SKU now. A count that waits goes with it.
     pub(crate) fn pass_comparisons(&mut self, channel: &str, from: &Id, to: &str) {
-        if self.before_0_3() {
-            return;
-        }
         let stock = self.data.stock.get(from);
         let levels = stock.into_iter().flat_map(|stock| stock.levels.iter());
         let compared =
@@ -222,7 +216,7 @@ impl Engine {
         };
         if self.is_move_recorded(channel, id).is_none()
             && self.data.is_comparable(channel, listing, &sku)
-            && !self.sets_levels(channel)
+            && !self.data.can_be_master(channel)
         {
             self.record_reported_move(work, channel, id, true);
             self.comparison(channel, &sku, location, |compared| {
@@ -308,9 +302,6 @@ impl Engine {
 
     /// Returns true if an ERP's count includes all movements from before its time.
     pub(super) fn is_count_timed(&self, channel: &str) -> bool {
-        if self.before_0_4() {
-            return false;
-        }
         !self.data.channels.get(channel).is_some_and(Channel::gets_others)
     }
 

@@ -5,7 +5,6 @@
 //! (`sent`). A node sends the difference, and then reports the delivery as a copy of the order. An
 //! order and its copies are one *sale*, whose units count once, whoever ships first.
 
-use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -171,7 +170,7 @@ impl Engine {
             .iter()
             .filter_map(|other_key| Some((other_key.clone(), self.order(other_key)?)));
         let mut sale: Vec<(OrderId, Order)> = others.collect();
-        let before = self.planned_delivery(&order);
+        let before = order.delivery.clone();
         sale.push((order_id.clone(), order));
         sale.sort_by(|(one, _), (other, _)| one.cmp(other));
         self.plan_delivery(&mut sale);
@@ -188,13 +187,5 @@ impl Engine {
             }
             self.put_order(other_key, &order);
         }
-    }
-
-    /// The delivery order with which a new plan is compared.
-    fn planned_delivery(&self, order: &Order) -> Option<Box<OrderDelivery>> {
-        if self.before_0_4() {
-            return None;
-        }
-        order.delivery.clone()
     }
 }

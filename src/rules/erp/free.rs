@@ -27,7 +27,7 @@ impl Engine {
     /// Returns true if a row of a poll can change the ledger. A node leaves the other rows out of the log.
     #[must_use]
     pub fn is_stock_news(&self, channel: &str, row: &OnHand, began: Millis) -> bool {
-        if self.sets_levels(channel) {
+        if self.data.can_be_master(channel) {
             return self.is_master_news(channel, row, began);
         }
         self.compared_sku(channel, row, began).is_some()
@@ -41,9 +41,6 @@ impl Engine {
         row: &OnHand,
         began: Millis,
     ) -> Option<(String, Option<ErpLevel>)> {
-        if self.before_0_4() {
-            return None;
-        }
         let data = &self.data;
         let mut free = row.free.clone()?;
         data.channels.get(channel).filter(|channel| channel.leaving.is_none())?;
@@ -237,9 +234,6 @@ impl Engine {
 
     /// Frees the levels of a SKU that follow a removed ERP.
     pub(crate) fn end_levels_of_removed_erps(&mut self, work: &mut Work, sku: &str) {
-        if self.before_0_4() {
-            return;
-        }
         let stock = self.data.stock.get(sku);
         let levels = stock.into_iter().flat_map(|stock| stock.levels.iter());
         let stays = |erp: &Id| {

@@ -57,7 +57,7 @@ fn to_block(level: &Level, erp: &ErpLevel) -> Amount {
 
 impl Data {
     /// Returns true for a connected ERP without pushes.
-    fn can_be_master(&self, name: &str) -> bool {
+    pub(crate) fn can_be_master(&self, name: &str) -> bool {
         self.channels.get(name).is_some_and(|Channel { definition, leaving, .. }| {
             definition.shows_on_hand() && !definition.pushes && leaving.is_none()
         }) && self.connections.stage(name) == Stage::Done
@@ -98,22 +98,14 @@ impl Engine {
     /// Returns true for a polled ERP whose readings set the stock of its locations.
     #[must_use]
     pub fn is_master(&self, channel: &str) -> bool {
-        self.sets_levels(channel)
-            && self.data.channels.get(channel).is_some_and(|erp| erp.definition.fetches)
-    }
-
-    /// Returns true if a channel's readings set levels, instead of being compared with them.
-    pub(crate) fn sets_levels(&self, channel: &str) -> bool {
-        if self.before_0_5() {
-            return false;
-        }
         self.data.can_be_master(channel)
+            && self.data.channels.get(channel).is_some_and(|erp| erp.definition.fetches)
     }
 
     /// Returns true if any level can follow a master.
     pub(crate) fn has_master(&self) -> bool {
         let mut channels = self.data.channels.iter();
-        channels.any(|(name, erp)| erp.definition.shows_on_hand() && self.sets_levels(name))
+        channels.any(|(name, erp)| erp.definition.shows_on_hand() && self.data.can_be_master(name))
     }
 
     /// The SKU whose level a row sets. A level has only one master.

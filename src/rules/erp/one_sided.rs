@@ -42,9 +42,6 @@ fn is_stopped_in_erp(sale: &[(OrderId, Order)]) -> bool {
 impl Engine {
     /// Sets [`Order::unmatched`] for the orders of one sale. The order with the delivery gets it, or else the original.
     pub(crate) fn compare_sides(&self, orders: &mut [(OrderId, Order)]) {
-        if self.before_0_4() {
-            return;
-        }
         let shops = orders.iter().enumerate().filter(|(_, (_, order))| order.erp.is_none());
         let first = shops.min_by_key(|(_, (_, order))| {
             (order.delivery.as_ref().is_none_or(|delivery| delivery.due.is_empty()), order.is_copy)

@@ -11,9 +11,9 @@ use alloc::vec::Vec;
 use types::erp::{ErpImage, ErpOrigin, LineLocation, OrderMove};
 
 use crate::command::{StockMove, Text};
+use crate::limits;
 use crate::machine::{Engine, Work};
-use crate::order::{LineImage, Order, OrderId, OrderLine, OrderTraits, Removal};
-use crate::{Millis, limits};
+use crate::order::{LineImage, Order, OrderId, OrderTraits, Removal};
 
 impl Engine {
     /// An ERP's image with the ids under which its lines are stored; `None` if it has them already. An ERP calls the current
@@ -24,9 +24,6 @@ impl Engine {
         lines: &[LineImage<impl Text>],
         traits: &OrderTraits,
     ) -> Option<(Vec<LineImage>, OrderTraits)> {
-        if self.before_0_4() {
-            return None;
-        }
         let erp = traits.erp.as_ref()?;
         let order = self.order(order_id)?.lines;
         let mut ids: BTreeMap<&str, String> = BTreeMap::new();
@@ -106,7 +103,7 @@ impl Engine {
                 order.credit(moved, was_committed && !has_sale);
             } else {
                 if !moved.is_return {
-                    self.date_shipment(line, moved.version, moved.quantity);
+                    line.record_shipment(moved.version, moved.quantity);
                 }
                 self.record_reported_move(work, channel, &moved.id, true);
             }
@@ -125,28 +122,16 @@ impl Engine {
             if line.location != *location {
                 order.places.entry(id.clone()).or_default().relocate(line, location);
             }
-            self.assign_locations(order, id, units);
+            assign_locations(order, id, units);
         }
     }
+}
 
-    /// Records the locations from which the ERP ships the units of a line.
-    fn assign_locations(&self, order: &mut Order, id: &str, units: &[(String, i64)]) {
-        if self.before_0_4() {
-            return;
-        }
-        if !units.is_empty() || order.places.contains_key(id) {
-            let bounded =
-                |(at, units): &(String, i64)| (at.clone(), (*units).clamp(0, limits::QUANTITY_MAX));
-            order.places.entry(id.into()).or_default().assigned =
-                units.iter().map(bounded).collect();
-        }
-    }
-
-    /// Records when units of a line were shipped, so that a count can be compared with them.
-    fn date_shipment(&self, line: &mut OrderLine, shipped_at: Millis, units: i64) {
-        if self.before_0_4() {
-            return;
-        }
-        line.record_shipment(shipped_at, units);
+/// Records the locations from which the ERP ships the units of a line.
+fn assign_locations(order: &mut Order, id: &str, units: &[(String, i64)]) {
+    if !units.is_empty() || order.places.contains_key(id) {
+        let bounded =
+            |(at, units): &(String, i64)| (at.clone(), (*units).clamp(0, limits::QUANTITY_MAX));
+        order.places.entry(id.into()).or_default().assigned = units.iter().map(bounded).collect();
     }
 }

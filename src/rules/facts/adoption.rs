@@ -32,10 +32,7 @@ impl Engine {
         likeness: impl Fn(&Order) -> Likeness,
     ) {
         let data = &self.data;
-        if self.before_0_4()
-            || data.removed_channels.is_empty()
-            || data.orders.get(order_id).is_some()
-        {
+        if data.removed_channels.is_empty() || data.orders.get(order_id).is_some() {
             return;
         }
         let same_order = |previous: &String| {

@@ -43,7 +43,7 @@ impl Engine {
         let stored = self.order(&OrderId::new(channel, order.as_str()));
         let has_ended =
             stored.is_some_and(|stored| stored.version() > 0 && !stored.is_unfinished());
-        if self.before_0_5() || is_old || has_ended {
+        if is_old || has_ended {
             return false;
         }
         let (received, letter) = (delivery.received_ms, next_letter(work));
@@ -99,9 +99,6 @@ impl Engine {
         (order, at): (&str, Millis),
         lines: &[(String, i64)],
     ) {
-        if self.before_0_5() {
-            return;
-        }
         let order_id = work.order_id(cause.channel, order);
         let Some(mut order) = self.order(&order_id).filter(|order| order.since <= at) else {
             return;

@@ -31,9 +31,6 @@ impl Engine {
     /// Sets [`Order::differs_from_copies`] for a sale that is about to be booked. Returns its orders if it is about to ship
     /// more than any of its channels has ordered.
     pub(super) fn compare_copies(&self, orders: &mut [(OrderId, Order)]) -> Vec<OrderId> {
-        if self.before_0_4() {
-            return Vec::new();
-        }
         let mut ordered: BTreeMap<&str, Goods> = BTreeMap::new();
         let (mut taken, mut shipped, mut ships) = (Goods::new(), Goods::new(), false);
         for (OrderId { channel, .. }, order) in orders.iter() {

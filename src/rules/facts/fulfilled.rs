@@ -82,7 +82,7 @@ impl Engine {
 
     /// Finds out whether a marketplace ships the original of an order that has just named its number.
     pub(super) fn seek_fulfiller(&mut self, stamp: Stamp, order_id: &OrderId, copy: &mut Order) {
-        if self.before_0_4() || copy.fulfilled_by.is_some() {
+        if copy.fulfilled_by.is_some() {
             return;
         }
         copy.fulfilled_by = self.fulfiller(order_id, copy);

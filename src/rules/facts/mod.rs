@@ -18,7 +18,6 @@
 //! | `adoption` | orders of a shop that is connected again under another name |
 //! | `drawing`, `rerouting` | orders at a sum of locations, and their moves when one runs short |
 //! | `moved` | stock that moved outside of any order |
-//! | `legacy` | the expiry of orders in release 0.2 |
 
 mod adoption;
 mod cancellations;
@@ -28,7 +27,6 @@ mod differing;
 mod drawing;
 mod endings;
 mod fulfilled;
-mod legacy;
 mod moved;
 mod numbers;
 mod orders;
@@ -43,7 +41,6 @@ mod shipments;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use crate::channel::erasures::ErasureRequest;
 use crate::collections::dedup::{KeyMeaning, Seen};
 use crate::command::origin::SequenceVerdict;
 use crate::command::reply::{BodyToKeep, RequestOutcome, RequestRejection, StoredContent};
@@ -56,6 +53,8 @@ use crate::machine::{Engine, Work};
 use crate::messages::OrderCause;
 use crate::queue::request::QueueResponse;
 use crate::{Millis, Reply, Stamp, limits};
+
+pub(crate) use orders::with_distinct_id;
 
 /// The delivery behind a fact. Movements name it as their cause, with the time at which it was received.
 #[derive(Clone, Copy)]
@@ -177,14 +176,6 @@ impl Engine {
         self.journal.cause = OrderCause::Ledger;
     }
 
-    /// Keeps the fact of an unknown channel for a person, unless it is a note of a poll that ended after the channel's removal.
-    fn without_channel<T: Text>(&self, fact: &Fact<T>) -> Result<(), NotApplied> {
-        if self.before_0_4() || !fact.only_describes_channel() {
-            return Err("the channel is unknown".into());
-        }
-        Ok(())
-    }
-
     fn fact<T: Text>(
         &mut self,
         work: &mut Work,
@@ -203,7 +194,11 @@ impl Engine {
             return recorded.map_err(NotApplied::Dead);
         }
         if !self.data.channels.contains_key(cause.channel) {
-            return self.without_channel(fact);
+            // A poll may end after the removal of its channel. Other facts are kept for a person.
+            if fact.only_describes_channel() {
+                return Ok(());
+            }
+            return Err("the channel is unknown".into());
         }
         self.channel_fact(work, delivery, cause, fact)
     }
@@ -272,26 +267,16 @@ impl Engine {
             }
             Fact::Unplaced { order } => self.unplaced(work, cause, order),
             Fact::Held(unpaid) => Ok(self.hold_unpaid(work, cause.channel, unpaid)?),
-            Fact::Erase(request) => self.erase(work, cause.channel, request),
+            Fact::Erase(request) => {
+                self.record_erasure(cause.channel, request, next_letter(work));
+                Ok(())
+            }
             Fact::Erp(fact) => self
                 .erp_fact(work, cause, fact)
                 .map(|()| self.record_erp_locations(work, channel, fact)),
             Fact::Mirror(fact) => Ok(self.mirror_fact(work, (channel, cause.delivery), fact)?),
             Fact::Catalogue(fact) => Ok(self.catalogue_fact(work, cause.channel, fact)?),
         }
-    }
-
-    fn erase(
-        &mut self,
-        work: &Work,
-        channel: &str,
-        request: &ErasureRequest,
-    ) -> Result<(), NotApplied> {
-        if self.before_0_4() {
-            return Err("an erasure request needs release 0.4 on all nodes".into());
-        }
-        self.record_erasure(channel, request, next_letter(work));
-        Ok(())
     }
 
     /// Two nodes may poll at once, and the poll that began first may end last.
@@ -316,7 +301,7 @@ impl Engine {
             }
             ErpFact::OnHand { began, rows } => {
                 for row in rows {
-                    if self.sets_levels(cause.channel) {
+                    if self.data.can_be_master(cause.channel) {
                         self.follow_master(work, cause.channel, row, *began);
                         continue;
                     }

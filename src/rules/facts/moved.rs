@@ -126,9 +126,6 @@ impl Engine {
 
     /// Returns true if a channel has not reported the sale with this id.
     fn lacks_sale(&self, channel: &str, sale: &str) -> bool {
-        if self.before_0_3() {
-            return false;
-        }
         self.is_move_recorded(channel, sale).is_none()
     }
 
@@ -156,9 +153,6 @@ impl Engine {
 
     /// The reference under which an ERP has received goods. A file may report the same goods.
     fn purchase_of<'a>(&self, channel: &str, moved: &'a StockMove) -> Option<&'a str> {
-        if self.before_0_4() {
-            return None;
-        }
         let is_purchase = moved.kind == MovementKind::Receipt
             && !moved.is_count
             && self.data.shows_on_hand(channel);
@@ -211,7 +205,7 @@ impl Engine {
             return;
         }
         let expires = work.stamp.now + limits::ORDER_KEEP_MS;
-        let ids_max = self.evicts_at(limits::MOVED_MAX);
-        self.data.stock_moves_mut().insert(key, is_recorded, expires, ids_max);
+        // `summarise` bounds the table.
+        self.data.stock_moves_mut().insert(key, is_recorded, expires, usize::MAX);
     }
 }

@@ -15,8 +15,6 @@ use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use types::order::ImagePrecision;
-
 use super::adoption::Likeness;
 use super::context::OrderContext;
 use super::numbers::Identified;
@@ -39,8 +37,7 @@ struct OrderImage<'a, T> {
     order: &'a str,
     version: u64,
     lines: &'a [LineImage<T>],
-    traits: Option<&'a OrderTraits>,
-    precision: ImagePrecision,
+    traits: &'a OrderTraits,
     is_before: bool,
     /// True if its version should be unique, and was merged before. Such an image dates no shipment.
     is_tied: bool,
@@ -97,41 +94,38 @@ impl Engine {
         traits: Option<&OrderTraits>,
     ) -> Result<(), NotApplied> {
         let none = OrderTraits::default();
-        let traits = self.stored_traits(traits.unwrap_or(&none));
+        let traits = traits.unwrap_or(&none);
         let numbered = OrderId::new(cause.channel, order);
         // A channel may reuse an order number. The later order keeps it, and the earlier is displaced to another id.
         let Identified { order_id: place, displaced } =
-            self.identify(numbered, version, traits.unwrap_or(&none), lines);
+            self.identify(numbered, version, traits, lines);
         work.previous_order = (place.id != order).then(|| (order.into(), place.id.clone()));
         let ids = lines.iter().map(|line| &*line.id);
         // Drop the summary of an older order that had this id.
-        self.data.release_summary(&place, ids, traits.map_or(0, |traits| traits.placed));
+        self.data.release_summary(&place, ids, traits.placed);
         let named: Vec<Named<'_>> = lines
             .iter()
             .map(|line| (&*line.id, line.listing.as_deref(), line.sku.as_deref()))
             .collect();
         let mut known = self.open_order(work, &place, version, &named)?;
         let version = version.max(1);
-        let precision = self.precision(traits);
-        let is_conflict = known.conflicts_with(version, whole, lines, precision);
-        let is_tied = precision.unique_version && known.has_version(version, lines);
+        let is_conflict = known.conflicts_with(version, whole, lines, traits.precision);
+        let is_tied = traits.precision.unique_version && known.has_version(version, lines);
         let (is_before, is_new) = (known.is_before(version) && !is_tied, known.version() == 0);
         let is_newest = version >= known.version();
-        let image = OrderImage { order, version, lines, traits, precision, is_before, is_tied };
+        let image = OrderImage { order, version, lines, traits, is_before, is_tied };
         self.merge_lines(work, OrderContext::new(cause), (&place, &mut known), &image);
-        if let Some(traits) = traits {
-            known.previous_number = (place.id != order).then(|| order.into());
-            known.merge_traits(version, traits, lines, is_new, work.stamp.now);
-            if let Some(erp) = &traits.erp {
-                self.merge_erp(work, cause.channel, &mut known, erp, is_newest);
-            }
-            let named = known.originals.len();
-            // Link the order with its original and its copies on other channels.
-            self.join_sale((&place, &mut known), &traits.originals, is_new);
-            if known.originals.len() > named {
-                // The image names a new original, which a marketplace may ship from its own stock.
-                self.seek_fulfiller(work.stamp, &place, &mut known);
-            }
+        known.previous_number = (place.id != order).then(|| order.into());
+        known.merge_traits(version, traits, lines, is_new, work.stamp.now);
+        if let Some(erp) = &traits.erp {
+            self.merge_erp(work, cause.channel, &mut known, erp, is_newest);
+        }
+        let named = known.originals.len();
+        // Link the order with its original and its copies on other channels.
+        self.join_sale((&place, &mut known), &traits.originals, is_new);
+        if known.originals.len() > named {
+            // The image names a new original, which a marketplace may ship from its own stock.
+            self.seek_fulfiller(work.stamp, &place, &mut known);
         }
         if is_before {
             known.was_so_before(version, whole, lines);
@@ -178,13 +172,11 @@ impl Engine {
         (place, known): (&OrderId, &mut Order),
         reported: &OrderImage<'_, T>,
     ) {
-        let OrderImage { order, version, lines, traits, precision, is_before, is_tied } = *reported;
+        let OrderImage { order, version, lines, traits, is_before, is_tied } = *reported;
         let is_new = known.version() == 0;
-        let is_pending = work.is_unpaid || traits.is_some_and(|traits| traits.is_pending);
+        let is_pending = work.is_unpaid || traits.is_pending;
         // An ERP would ship such units, and never get them back. Without one, both movements cancel out.
-        let cancels_returns = !is_before
-            && traits.is_some_and(|traits| traits.has_unshipped_returns)
-            && self.has_master();
+        let cancels_returns = !is_before && traits.has_unshipped_returns && self.has_master();
         for image in lines {
             let id = (order, &*image.id);
             // The image may name another product for the line, or an earlier time for its shipments.
@@ -194,7 +186,7 @@ impl Engine {
                 self.backdate_shipments(work, context, id, known, shipped);
             }
             let Some(line) = known.lines.get_mut(&*image.id) else { continue };
-            if precision.exact_fulfilled && image.fulfilled < line.fulfilled {
+            if traits.precision.exact_fulfilled && image.fulfilled < line.fulfilled {
                 let total = DatedUnits { at: version, units: image.fulfilled };
                 self.mark_voided_uncertain(work, line, known.places.get(&*image.id), total);
             }
@@ -204,37 +196,17 @@ impl Engine {
             if cancels_returns && line.fulfilled <= line.returned {
                 line.unshipped_returns += (image.returned - line.returned).max(0);
             }
-            if self.before_0_5() {
-                line.merge(version, image);
-            } else {
-                line.merge_with_totals(version, image, precision, is_before);
-            }
-            if traits.is_some_and(|traits| traits.is_restocked) {
+            line.merge_with_totals(version, image, traits.precision, is_before);
+            if traits.is_restocked {
                 self.record_restocked(context.cause.channel, line, known.complete_version);
             }
             if unbooked > 0 && !is_before && !is_pending {
                 let booking = context.movement(id, line, MovementKind::Adjustment, unbooked);
                 let movement = NewMovement { occurred: Some(version), ..booking };
-                let size = traits.and_then(|traits| traits.cancelled_units(&image.id));
+                let size = traits.cancelled_units(&image.id);
                 self.add_unrecorded_sale(work, movement, if is_new { size } else { None });
             }
         }
-    }
-
-    /// The precision of an image, as far as the rules in use know it.
-    pub(crate) fn precision(&self, traits: Option<&OrderTraits>) -> ImagePrecision {
-        if self.before_0_5() {
-            return ImagePrecision::default();
-        }
-        traits.map(|traits| traits.precision).unwrap_or_default()
-    }
-
-    /// The traits that an order stores.
-    fn stored_traits<'a>(&self, traits: &'a OrderTraits) -> Option<&'a OrderTraits> {
-        if self.before_0_3() {
-            return None;
-        }
-        Some(traits)
     }
 
     /// Records units that were cancelled, shipped or returned.
@@ -259,7 +231,7 @@ impl Engine {
         let (is_before, mut full) = (stored_order.is_before(version), false);
         let context = OrderContext::new(cause);
         for reported in lines {
-            let renamed = self.with_distinct_id(&stored_order, reported);
+            let renamed = with_distinct_id(&stored_order, reported);
             let removal = renamed.as_ref().unwrap_or(reported);
             // An image may have reported this shipment already, with a later time.
             let is_in_image =
@@ -287,8 +259,10 @@ impl Engine {
                 let known_removal = line.removals.entry(removal.id.clone()).or_insert(what);
                 // A removal can only shrink later. So the lowest quantity counts, in any order of arrival.
                 known_removal.1 = known_removal.1.min(removal.quantity);
-                self.begin_write_off(line, removal);
-                self.record_cancellation_time(line, removal, version);
+                if removal.removal == Removal::NoRestock {
+                    line.write_off.get_or_insert_default();
+                }
+                line.date_cancellation(version, removal);
                 if is_before {
                     line.early.insert(removal.id.clone());
                 } else if let Some(at) = self.location_at(work, cause.channel, &reported.id) {
@@ -308,45 +282,6 @@ impl Engine {
         }
     }
 
-    /// Renames a refund that has the id of a shipment, or the reverse. Shops number the two separately.
-    pub(crate) fn with_distinct_id(
-        &self,
-        order: &Order,
-        removal: &RemovalLine,
-    ) -> Option<RemovalLine> {
-        if self.before_0_5() {
-            return None;
-        }
-        let (known, _) = order.lines.get(&removal.line)?.removals.get(&removal.id)?;
-        let is_shipment = removal.removal == Removal::Fulfilled;
-        let kind = if is_shipment { "shipment" } else { "refund" };
-        (is_shipment != (*known == Removal::Fulfilled))
-            .then(|| RemovalLine { id: alloc::format!("{}~{kind}", removal.id), ..removal.clone() })
-    }
-
-    /// Records the time of a refund that a lower quantity may repeat.
-    pub(crate) fn record_cancellation_time(
-        &self,
-        line: &mut OrderLine,
-        removal: &RemovalLine,
-        version: u64,
-    ) {
-        if self.before_0_5() {
-            return;
-        }
-        line.date_cancellation(version, removal);
-    }
-
-    /// Marks a line whose units were refunded without a restock.
-    fn begin_write_off(&self, line: &mut OrderLine, removal: &RemovalLine) {
-        if self.before_0_3() {
-            return;
-        }
-        if removal.removal == Removal::NoRestock {
-            line.write_off.get_or_insert_default();
-        }
-    }
-
     /// Records the time and the product of a new shipment or return.
     fn date_removal(
         &self,
@@ -355,9 +290,6 @@ impl Engine {
         removal: &RemovalLine,
         version: u64,
     ) {
-        if self.before_0_4() {
-            return;
-        }
         let sign = removal.removal.shipped_sign();
         if sign != 0 && !line.removals.contains_key(&removal.id) {
             line.record_waiting_goods(version, sign * removal.quantity - line.fulfilled);
@@ -421,7 +353,7 @@ impl Engine {
                 line.listing = listing.map(ToString::to_string);
             }
             // A late fact may name the product that the line had before.
-            let is_late = self.is_late_fact(line, version);
+            let is_late = version < line.version;
             let is_previous = line.listing.as_deref() != *listing
                 && (is_late && listing.is_some() || !line.other_goods.is_empty());
             if line.sku.is_none() && !is_previous {
@@ -435,14 +367,6 @@ impl Engine {
         Ok(order)
     }
 
-    /// Returns true if a line has seen a newer fact than this version.
-    fn is_late_fact(&self, line: &OrderLine, version: u64) -> bool {
-        if self.before_0_4() {
-            return false;
-        }
-        version < line.version
-    }
-
     /// Gives a line its SKU, if that is known. `text` is the SKU in the payload.
     pub(super) fn name_line(
         &mut self,
@@ -452,9 +376,6 @@ impl Engine {
         text: Option<&str>,
     ) {
         let Some(named) = self.sku_of_line(work, channel, line, text) else { return };
-        if self.before_0_3() {
-            return line.name(&self.data.kits, named);
-        }
         let own = text.filter(|own| *own != named);
         line.own_sku = own.map(ToString::to_string);
         line.name(&self.data.kits, named);
@@ -511,4 +432,13 @@ impl Engine {
             None,
         );
     }
+}
+
+/// Renames a refund that has the id of a shipment, or the reverse. Shops number the two separately.
+pub(crate) fn with_distinct_id(order: &Order, removal: &RemovalLine) -> Option<RemovalLine> {
+    let (known, _) = order.lines.get(&removal.line)?.removals.get(&removal.id)?;
+    let is_shipment = removal.removal == Removal::Fulfilled;
+    let kind = if is_shipment { "shipment" } else { "refund" };
+    (is_shipment != (*known == Removal::Fulfilled))
+        .then(|| RemovalLine { id: alloc::format!("{}~{kind}", removal.id), ..removal.clone() })
 }

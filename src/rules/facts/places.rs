@@ -57,9 +57,6 @@ impl Engine {
 
     /// Notes the places in an order of a channel of which no place was entered yet, so that a person is told of them.
     fn record_first_places<'a>(&mut self, channel: &str, places: impl Iterator<Item = &'a String>) {
-        if self.before_0_3() {
-            return;
-        }
         let Some(channel) = self.data.channel_mut(channel) else { return };
         let own = channel.own_place().map(String::from);
         let places = places.filter(|place| **place != channel.definition.location);

@@ -29,9 +29,6 @@ impl Engine {
     /// Returns true if a payload names another product than a line has. A changed SKU text of one
     /// product does not count.
     fn is_other_item(&self, channel: &str, line: &OrderLine, item: Item<'_>) -> bool {
-        if self.before_0_4() {
-            return false;
-        }
         let (data, own) = (&self.data, line.own_sku.as_deref().or(line.sku.as_deref()));
         let sku = || data.names.resolve(channel, item.listing, item.text);
         let is_stocked = || sku().is_some_and(|sku| data.stock.get(sku.as_str()).is_some());

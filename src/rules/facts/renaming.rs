@@ -18,9 +18,6 @@ impl Engine {
     /// Lets the open orders that name an id of a channel wait for their move, because a person has mapped the id. Each
     /// command moves some of them.
     pub(crate) fn record_mapped(&mut self, channel: &str, id: &str, sku: &str) {
-        if self.before_0_3() {
-            return;
-        }
         // A line that was booked under the SKU in its payload may name the item by nothing else.
         let by_sku = (id != sku).then(|| self.orders_in(OrderSet::OpenOf(id)));
         let found = self.orders_in(OrderSet::OpenListed(id)).chain(by_sku.into_iter().flatten());
@@ -66,9 +63,6 @@ impl Engine {
         id: &str,
     ) -> BTreeSet<String> {
         let mut moved = BTreeSet::new();
-        if self.before_0_3() {
-            return moved;
-        }
         for (line_id, line) in &mut order.lines {
             let Some(sku) = self.new_sku(&order_id.channel, id, line, order.complete_version)
             else {
@@ -114,9 +108,6 @@ impl Engine {
 
     /// Keeps the shipped units of a line with the SKU that it is about to lose.
     fn retire_shipped_goods(&self, line: &mut OrderLine, version: u64) {
-        if self.before_0_4() {
-            return;
-        }
         // A SKU that only orders have named has no shelf to which goods could return.
         if line.sku.as_ref().is_some_and(|line_sku| self.data.is_established(line_sku)) {
             line.retire_goods(version);

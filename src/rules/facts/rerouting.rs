@@ -21,7 +21,7 @@ use crate::ledger::MovementKind;
 use crate::limits::MOVED_PER_COMMAND_MAX;
 use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
-use crate::order::{DrawnMove, LinePlaces, LineUnits, Order, OrderId, OrderLine, OrderSet};
+use crate::order::{DrawnMove, LineUnits, Order, OrderId, OrderLine, OrderSet};
 use crate::stock::booking::NewMovement;
 use crate::stock::kits::Parts;
 
@@ -149,9 +149,6 @@ impl Engine {
     /// The units of a SKU in one unit of a line, and its components if the line's kit has other ones today. Such a line counts
     /// for each of its components, and any other line for its own SKU.
     fn units_of(&self, sku: &str, line: &OrderLine) -> Option<(Amount, Parts)> {
-        if self.before_0_4() {
-            return (line.sku.as_deref()? == sku).then(|| (Amount::ONE, Parts::new()));
-        }
         let (own, takes) = (line.sku.as_deref()?, line.takes());
         if takes != self.data.kits.parts(own) {
             let (_, each) = takes.iter().find(|(part, _)| part == sku)?;
@@ -192,7 +189,7 @@ impl Engine {
 
     /// The lines of copies whose sums have units of a SKU that a location lacks, newest first.
     fn idle_copies(&self, sku: &str, location: &str) -> Vec<(OrderId, String)> {
-        if self.before_0_4() || self.data.available(sku, location) >= 0 {
+        if self.data.available(sku, location) >= 0 {
             return Vec::new();
         }
         let orders = self.with_way_out((sku, location), |channel, site, sku, _| {
@@ -259,7 +256,7 @@ impl Engine {
         for (to, units) in moves {
             places.shift(site, from, &to, units);
             let (site, from, at) = (site.clone(), from.into(), work.stamp.now);
-            self.log_move(places, DrawnMove { site, from, to, units, at });
+            places.record_move(DrawnMove { site, from, to, units, at });
         }
         places.drawn.retain(|drawn| drawn.units != LineUnits::default());
         // No channel reported this move, so it gets a delivery id of its own as its cause.
@@ -282,13 +279,5 @@ impl Engine {
             work.drawn_deliveries.push(order_id.clone());
         }
         true
-    }
-
-    /// Adds a move to the history of a line.
-    fn log_move(&self, places: &mut LinePlaces, moved: DrawnMove) {
-        if self.before_0_4() {
-            return;
-        }
-        places.record_move(moved);
     }
 }

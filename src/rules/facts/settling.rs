@@ -108,7 +108,7 @@ impl Engine {
             if alone[0].1.same_sale.is_empty() {
                 self.plan_delivery(&mut alone);
             }
-            self.date_goods(&mut alone, happened);
+            date_goods(&mut alone, happened);
             let [order] = alone;
             return self.settle_lines(
                 work,
@@ -124,7 +124,7 @@ impl Engine {
         // No units are due if a marketplace ships the sale, unless an ERP has shipped goods for it.
         leave_to_marketplace(&mut orders);
         // Record when goods left or came back, which decides whether a stock count already includes them.
-        self.date_goods(&mut orders, happened);
+        date_goods(&mut orders, happened);
         // Decide what the sale's delivery in an ERP must contain.
         self.plan_delivery(&mut orders);
         // Flag units on which the shop and the ERP disagree.
@@ -163,17 +163,7 @@ impl Engine {
         let has_places = |name: &str| {
             channels.get(name).is_some_and(|channel| !channel.places.locations.is_empty())
         };
-        if self.before_0_4() {
-            return sale::divide(orders, has_places, false);
-        }
-        sale::divide(orders, has_places, true);
-    }
-
-    fn date_goods(&self, orders: &mut [(OrderId, Order)], happened: Option<Millis>) {
-        if self.before_0_4() {
-            return;
-        }
-        date_goods(orders, happened);
+        sale::divide(orders, has_places);
     }
 
     fn settle_lines(
@@ -333,7 +323,7 @@ impl Engine {
     }
 
     pub(crate) fn put_order(&mut self, order_id: OrderId, order: &Order) {
-        let (packed, orders_max) = (Packed::new(order), self.evicts_at(limits::ORDERS_MAX));
+        let packed = Packed::new(order);
         if let Some(existing) = self.data.orders_mut().get_mut(&order_id) {
             let before = core::mem::replace(existing, packed).get();
             self.track_order(&order_id, Some(&before), Some(order));
@@ -341,10 +331,8 @@ impl Engine {
         }
         self.track_order(&order_id, None, Some(order));
         let expires = order.touched + limits::ORDER_KEEP_MS;
-        let evicted = self.data.orders_mut().insert(order_id, packed, expires, orders_max);
-        if let Some((order_id, gone)) = evicted {
-            self.forget_order(&order_id, &gone.get());
-        }
+        // `summarise` bounds the table.
+        self.data.orders_mut().insert(order_id, packed, expires, usize::MAX);
     }
 
     /// Takes an order that is no longer stored out of the lists that name it.
@@ -355,9 +343,6 @@ impl Engine {
 
     /// Forgets finished orders that have not changed for long.
     pub(crate) fn expire_orders(&mut self, now: Millis) {
-        if self.before_0_3() {
-            return self.expire_open_orders_too(now);
-        }
         let orders = self.data.orders_mut().expire(now, |order| {
             let order = order.get();
             // Nobody could end an open order that is forgotten.

@@ -10,6 +10,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use crate::channel::Channel;
 use crate::command::{ListingSpec, SkuSettings};
 use crate::limits;
 use crate::links::names::{ItemId, NameSource, NamedSku};
@@ -264,7 +265,7 @@ impl Engine {
         old: &Listing,
         abandon: bool,
     ) -> bool {
-        if self.before_0_3() || new.id == old.spec.id {
+        if new.id == old.spec.id {
             return true;
         }
         let name = |id: &str| self.data.names.firm(channel, id);
@@ -350,17 +351,14 @@ impl Engine {
 
         let ids: Vec<String> = spec.ids().map(ToString::to_string).collect();
         let channel = self.data.channels.get(key.channel());
-        let keeps_missing = channel.is_some_and(|channel| self.keeps_missing(channel));
-        let keeps_unpaid = !self.before_0_5();
+        let keeps_missing = channel.is_some_and(Channel::keeps_missing);
         let (old, was_leaving) = self
             .change_listing(listing_id, |listing| {
                 let (unpaid, was_leaving) = (listing.range.unpaid(), listing.removing);
                 let old = listing.remap(spec, keeps_missing, work.stamp);
-                if keeps_unpaid {
-                    // The orders of the replaced offer can still be paid.
-                    let dropped = unpaid - listing.range.unpaid();
-                    listing.range.change_unpaid(dropped);
-                }
+                // The orders of the replaced offer can still be paid.
+                let dropped = unpaid - listing.range.unpaid();
+                listing.range.change_unpaid(dropped);
                 (old, was_leaving)
             })
             .unwrap_or_default();

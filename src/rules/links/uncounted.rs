@@ -11,7 +11,7 @@ impl Engine {
     /// Notes the units of an uncounted listing before its removal lowers it.
     pub(crate) fn note_unlinked_units(&mut self, id: &ListingId) {
         let Some(listing) = self.data.listing_at(id) else { return };
-        if self.before_0_5() || !listing.discrepancy.is_uncounted() {
+        if !listing.discrepancy.is_uncounted() {
             return;
         }
         let available = self.data.available_in(&id.sku, self.data.sources_at(id, &listing));
@@ -23,7 +23,7 @@ impl Engine {
     /// Gives a listing whose removal was cancelled its noted units back, unless its SKU has a count by now.
     pub(crate) fn return_unlinked_units(&mut self, id: &ListingId) {
         let Some(listing) = self.data.listing_at(id) else { return };
-        if self.before_0_5() || listing.discrepancy.uncounted_units().is_none() {
+        if listing.discrepancy.uncounted_units().is_none() {
             return;
         }
         let is_counted = self.data.is_counted_in(&id.sku, self.data.sources_at(id, &listing));
@@ -42,7 +42,7 @@ impl Engine {
         let noted = before.discrepancy.uncounted_units();
         let is_first = before.range.shown().is_none() && !before.discrepancy.is_uncounted();
         let was_unlinked = before.removing || noted.is_some();
-        if self.before_0_5() || !is_first || !was_unlinked {
+        if !is_first || !was_unlinked {
             return;
         }
         let Some(channel) = self.data.channels.get(id.channel()) else { return };

@@ -11,7 +11,6 @@ mod mirror;
 mod outdated;
 mod owned;
 
-use alloc::collections::BTreeMap;
 use alloc::string::String;
 
 use crate::channel::Channel;
@@ -170,12 +169,8 @@ impl Engine {
         let is_valued = |data: &Data| data.location_kinds.is_valued(&location, data.now);
         let (was_valued, now) = (is_valued(&self.data), self.data.now);
         // The first kind of a new location also applies to counts that are dated back.
-        let has_past = !self.before_0_5()
-            && self
-                .data
-                .stock
-                .iter()
-                .any(|(_, stock)| stock.levels.get(location.as_str()).is_some());
+        let has_past =
+            self.data.stock.iter().any(|(_, stock)| stock.levels.get(location.as_str()).is_some());
         let reply = self.state_kind(location.clone(), kind);
         if has_past && is_valued(&self.data) != was_valued {
             let all = &mut self.data.location_kinds_mut().revaluations;
@@ -223,16 +218,6 @@ impl Engine {
     /// Notes that an ERP or a feed has reported a level of a location.
     pub(crate) fn record_manager(&mut self, work: &mut Work, location: &str, manager: &Manager) {
         let was_outdated = self.data.is_outdated_location(location);
-        self.put_manager(location, manager);
-        if self.data.is_outdated_location(location) != was_outdated {
-            self.walk(work);
-        }
-    }
-
-    fn put_manager(&mut self, location: &str, manager: &Manager) {
-        if self.before_0_4() {
-            return;
-        }
 
         let reporters = &mut self.data.location_kinds_mut().reporters;
         let is_news = match reporters.get(location) {
@@ -241,6 +226,9 @@ impl Engine {
         };
         if is_news {
             reporters.insert(location.into(), manager.clone());
+        }
+        if self.data.is_outdated_location(location) != was_outdated {
+            self.walk(work);
         }
     }
 
@@ -251,23 +239,6 @@ impl Engine {
             for row in rows {
                 self.record_manager(work, &row.location, &manager);
             }
-        }
-    }
-
-    /// Finds the managers in the levels of an older release.
-    pub(crate) fn find_managers(&mut self) {
-        let data = &self.data;
-        if data.changes.feeds().is_empty() && data.shops().count() == data.channels.len() {
-            return;
-        }
-        let mut found = BTreeMap::new();
-        for (location, level) in data.stock.iter().flat_map(|(_, stock)| stock.levels.iter()) {
-            let feed = level.count.and_then(|count| data.feed_of(count.index)).cloned();
-            let erp = level.compared.map(|compared| Manager::Channel(compared.channel.into()));
-            found.extend(erp.or(feed.map(Manager::Feed)).map(|manager| (location, manager)));
-        }
-        for (location, manager) in found {
-            self.put_manager(&location, &manager);
         }
     }
 }

@@ -109,7 +109,7 @@ pub struct Data {
     /// Names of removed channels. Their deliveries are refused for good, while those of unknown channels may come
     /// again.
     pub removed_channels: BTreeSet<String>,
-    /// The versions of commands that the nodes know.
+    /// The version of the rules that wrote this data.
     pub versions: Versions,
     /// Units that channels hold for unpaid orders, by channel and by the channel's id of the order.
     #[serde(with = "formats::since_3")]
@@ -267,7 +267,7 @@ impl Data {
         self.visit_newer(visitor);
     }
 
-    /// Passes the parts that release 0.2 lacks. They are left out while they are empty, so its digests stay the same.
+    /// Passes the parts that format 2 lacks. They are left out while they are empty.
     fn visit_newer(&self, visitor: &mut impl Visitor) {
         if let Some(restored) = &self.restored {
             visitor.part("restored", restored);

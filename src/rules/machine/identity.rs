@@ -1,8 +1,8 @@
 //! The identity of a cluster. Each restore makes a new cluster, which may begin as a *copy*: one that changes nothing
 //! outside itself, because its original may still run.
 
-use crate::Reply;
 use crate::machine::{Engine, Work};
+use crate::{NodeId, Reply};
 
 pub use stored::machine::identity::{ClusterIdentity, IdentityEvent, Original};
 
@@ -13,14 +13,20 @@ impl Engine {
         self.data.identity.copy_of.is_some()
     }
 
-    /// Gives the cluster its id, or activates a restored copy.
+    /// Raises the highest node id that the cluster has used.
+    pub fn record_node_id(&mut self, node: NodeId) -> Reply {
+        *self.data.highest_node_mut() = node.max(self.data.highest_node);
+        Reply::Done
+    }
+
+    /// Gives a new cluster its id and begins its audits, or activates a restored copy.
     pub fn identity_event(&mut self, work: &mut Work, event: IdentityEvent) -> Reply {
-        if self.before_0_4() {
-            return Reply::Rejected("not all members know the identity of a cluster".into());
-        }
         let identity = self.data.identity_mut();
         match event {
-            IdentityEvent::Named(id) => identity.id = identity.id.or(Some(id)),
+            IdentityEvent::Named(id) => {
+                identity.id = identity.id.or(Some(id));
+                self.data.begin_audits(work.stamp.now);
+            }
             IdentityEvent::Activated => {
                 // The original may have pushed until now, and the copy could not read every channel.
                 if let Some(original) = identity.copy_of.take() {

@@ -189,9 +189,6 @@ pub fn committed_has_owners(state: &Engine, changes: &[DirectChange]) -> Result<
 
 /// All incoming units are on a line of their reference's document, and add up to its open units.
 pub fn incoming_has_documents(data: &Data) -> Result<(), String> {
-    if data.before_0_5() {
-        return Ok(());
-    }
     let (documents, mut sums) = (&data.changes.documents, BTreeMap::<crate::Id, i64>::new());
     for (sku, stock) in data.stock.iter() {
         for (location, level) in stock.levels.iter() {

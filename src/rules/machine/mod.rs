@@ -9,15 +9,12 @@
 //! | `restore` | the changes that a restore from a backup makes |
 //! | `identity` | the id of the cluster, and the mark of a copy |
 //! | `trust` | invitations, removed nodes, and the rotation of keys |
-//! | `versions` | versions of commands, for rolling upgrades |
 //! | `invariant` | the invariants, as functions |
-//! | `legacy` | migrations at a switch |
 
 pub mod chunks;
 pub mod data;
 pub mod identity;
 pub mod invariant;
-mod legacy;
 mod owned;
 pub(crate) mod ownership;
 pub mod restore;
@@ -25,7 +22,6 @@ pub mod summaries;
 pub mod tables;
 mod topics;
 pub mod trust;
-pub mod versions;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
@@ -49,6 +45,8 @@ use crate::sync::DueListings;
 use crate::sync::dues::{IndexEntries, ListingCounts, ListingIndexes};
 use crate::sync::edits::recording::ReplacedEdit;
 use crate::{Effects, Id, Millis, NodeId, Reply, Stamp, limits};
+
+pub use stored::machine::versions;
 
 pub use stored::machine::answers;
 

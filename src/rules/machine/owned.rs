@@ -9,7 +9,6 @@ use crate::machine::ownership::{GuardedData, owns};
 use crate::machine::restore::Restored;
 use crate::machine::summaries::{Subject, Summaries};
 use crate::machine::trust::ClusterTrust;
-use crate::machine::versions::Versions;
 use crate::order::OrderId;
 use crate::queue::Queue;
 use crate::{Key, Millis, NodeId};
@@ -18,7 +17,6 @@ owns! {
     now_mut => now: Millis,
     summaries_mut => summaries: Summaries,
     identity_mut => identity: ClusterIdentity,
-    versions_mut => versions: Versions,
     restored_mut => restored: Option<Restored>,
     queue_mut => queue: Queue,
     responses_mut => responses: StoredResponses,

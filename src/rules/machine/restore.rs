@@ -18,7 +18,6 @@ use crate::channel::Reading;
 use crate::listing::Listing;
 use crate::machine::data::Data;
 use crate::machine::identity::{ClusterIdentity, Original};
-use crate::machine::versions::{RELEASE_0_3, RELEASE_0_5};
 use crate::machine::{Engine, Work};
 use crate::{Millis, NodeId, limits};
 
@@ -43,14 +42,6 @@ impl Data {
     /// Turns the data of a backup into those of a new cluster. This is no command, so that no push can come before it.
     pub fn restore(&mut self, plan: &RestorePlan) {
         self.now = plan.now.max(self.now + 1).min(limits::TIME_MAX);
-        // The new cluster has one member, which knows these rules.
-        self.versions.switch(RELEASE_0_3);
-        // Under the rules of 0.4, the first command would end the backup's timers, and put sold units back on sale.
-        // Older backups wait for the leader's switch, which migrates them.
-        if plan.copy_of.is_some() || !self.before_0_4() {
-            self.changes.documents = self.documents().into_owned();
-            self.versions.switch(RELEASE_0_5);
-        }
         self.renew_identity(plan);
         self.trust = self.trust.restored();
         self.people.end_tickets();
@@ -66,9 +57,6 @@ impl Data {
 
     /// Gives the restored cluster its own id. The audits of the backup verify nothing about it.
     fn renew_identity(&mut self, plan: &RestorePlan) {
-        if self.before_0_4() {
-            return;
-        }
         let original = |members| Original { members, polled: plan.polled.clone() };
         let copy_of = plan.copy_of.clone().map(original);
         self.identity = ClusterIdentity { id: plan.id, restored_from: self.identity.id, copy_of };
@@ -108,21 +96,11 @@ impl Data {
     pub fn awaits_orders(&self) -> Option<&Restored> {
         self.restored.as_ref().filter(|restored| !restored.awaited.is_empty())
     }
-
-    /// When raises stop waiting for those orders. Only the rules before release 0.5 have a deadline.
-    #[must_use]
-    pub fn restore_deadline(&self) -> Option<Millis> {
-        if self.before_0_5() { self.awaits_orders().map(Restored::waits_until) } else { None }
-    }
 }
 
 impl Engine {
     /// Stops waiting for the orders of channels that were removed.
     pub(crate) fn expire_restore(&mut self, work: &mut Work) {
-        if self.before_0_5() {
-            let now = work.stamp.now;
-            return self.stop_awaiting(work, |restored, _| restored.waits_until() <= now);
-        }
         let Some(restored) = self.data.awaits_orders() else { return };
         let removed =
             restored.awaited.iter().filter(|name| !self.data.channels.contains_key(*name));

@@ -53,19 +53,8 @@ impl Engine {
         self.entries_max = Some(entries_max);
     }
 
-    /// The number of entries at which an insert drops the oldest, as it did in release 0.2.
-    pub(crate) fn evicts_at(&self, entries_max: usize) -> usize {
-        if self.before_0_3() {
-            return entries_max;
-        }
-        usize::MAX
-    }
-
     /// Replaces the oldest entries of full tables by their summaries.
     pub(crate) fn summarise(&mut self, now: Millis) {
-        if self.before_0_3() {
-            return;
-        }
         let [orders_max, reported_max, requested_max] =
             [limits::ORDERS_MAX, limits::MOVED_MAX, limits::MOVEMENT_IDS_MAX]
                 .map(|max| self.entries_max.unwrap_or(max));

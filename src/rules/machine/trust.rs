@@ -39,9 +39,6 @@ impl Data {
 impl Engine {
     /// Records an invitation, the removal of a node, or the progress of a key rotation.
     pub fn trust_event(&mut self, now: Millis, event: TrustEvent) -> Reply {
-        if self.before_0_4() {
-            return Reply::Rejected("not all members can rotate keys".into());
-        }
         let trust = self.data.trust_mut();
         match event {
             TrustEvent::Invite(key, invitation) => return trust.invite(now, key, invitation),
@@ -87,9 +84,7 @@ impl Engine {
             TrustEvent::Resealed { old, new } => self.data.all_areas().reseal(&old, new),
             TrustEvent::Exported(key) => {
                 trust.awaits_export &= trust.sealing_key != Some(key);
-                if !self.before_0_5() {
-                    remember(&mut self.data.trust_mut().saved_keys, key);
-                }
+                remember(&mut trust.saved_keys, key);
             }
         }
         Reply::Done

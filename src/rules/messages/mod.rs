@@ -29,9 +29,9 @@ pub use stored::messages::{
 const CAUSES_LISTED: usize = 8;
 
 impl Engine {
-    /// Returns true if a topic of the ledger exists, and all nodes can read its messages.
+    /// Returns true if a topic of the ledger exists.
     fn publishes(&self, topic: &str) -> bool {
-        !self.before_0_5() && self.data.queue.topic(topic).is_some()
+        self.data.queue.topic(topic).is_some()
     }
 
     pub(crate) fn publish_changes(&mut self, work: &mut Work) {

@@ -109,16 +109,9 @@ impl ErpUnits {
 }
 
 /// Sets the parts of all lines of one sale's orders. `has_places` tells channels with several places.
-/// `keeps_shipments` is false under the rules of release 0.3.
-pub(crate) fn divide(
-    orders: &mut [(OrderId, Order)],
-    has_places: impl Fn(&str) -> bool,
-    keeps_shipments: bool,
-) {
-    if keeps_shipments {
-        pass_on_recipes(orders);
-        pass_on_cancellations(orders);
-    }
+pub(crate) fn divide(orders: &mut [(OrderId, Order)], has_places: impl Fn(&str) -> bool) {
+    pass_on_recipes(orders);
+    pass_on_cancellations(orders);
     pass_on_closings(orders);
     let mut by_sku: BTreeMap<String, Vec<SaleLine<'_>>> = BTreeMap::new();
     for (OrderId { channel, .. }, order) in orders {
@@ -137,7 +130,7 @@ pub(crate) fn divide(
             let is_placed = !has_places(channel)
                 || took_over
                 || spread.is_some_and(|at| !at.assigned.is_empty())
-                || keeps_shipments && own.fulfilled > 0;
+                || own.fulfilled > 0;
             let location = match spread.map(|at| at.drawn.as_slice()).unwrap_or_default() {
                 [] if is_sum(&line.location) => None,
                 [drawn] => Some(drawn.location.clone()),
@@ -154,9 +147,8 @@ pub(crate) fn divide(
                 channel,
                 is_copy: order.is_copy,
                 is_placed_copy: order.is_copy && is_placed,
-                has_placed_shipment: keeps_shipments
-                    && spread.is_some_and(|at| at.has_shipment(line)),
-                is_spread: took_over || is_away(own) || keeps_shipments && is_away(unreturned),
+                has_placed_shipment: spread.is_some_and(|at| at.has_shipment(line)),
+                is_spread: took_over || is_away(own) || is_away(unreturned),
                 own: SaleUnits::of(own),
                 aside: SaleUnits::default(),
                 written_off: line.written_off(order.complete_version).min(own.fulfilled),

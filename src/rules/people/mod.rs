@@ -25,17 +25,13 @@ pub use stored::people::{
 impl Engine {
     /// Applies a request about people, on behalf of the command's token.
     pub fn change_people(&mut self, work: &Work, request: PeopleRequest) -> RequestOutcome {
-        if let PeopleRequest::InviteAgain(name, _) = &request
-            && !self.before_0_5()
-        {
+        if let PeopleRequest::InviteAgain(name, _) = &request {
             self.end_login(name);
         }
         let replaced = self.replaced_login(&request);
         match self.data.change_people(work.stamp.now, work.token.clone(), request) {
             Ok(()) => {
-                if let Some(name) = replaced
-                    && !self.before_0_5()
-                {
+                if let Some(name) = replaced {
                     self.data.end_invitations_by(&name);
                 }
                 RequestOutcome::Changed(Ok(()))
@@ -61,9 +57,7 @@ impl Engine {
                 "there are too many settings".into(),
             ));
         }
-        if let Some(token) = name.strip_prefix("token.")
-            && !self.before_0_5()
-        {
+        if let Some(token) = name.strip_prefix("token.") {
             self.record_stored_token(work, token, value.is_none());
         }
         self.data.settings_mut().extend(value.map(|value| (name, value)));

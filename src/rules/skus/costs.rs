@@ -11,11 +11,11 @@ use crate::machine::Engine;
 impl Engine {
     /// Changes the own cost or the shop's cost from now on.
     pub(crate) fn change_cost(&mut self, sku: &str, change: impl FnOnce(&mut Margins)) {
-        let (until, before_0_5) = (self.data.now, self.before_0_5());
+        let until = self.data.now;
         let stock = self.stock_mut(sku);
         let previous = stock.margins.get().unit_cost();
         stock.margins.change(change);
-        if before_0_5 || previous == stock.margins.get().unit_cost() {
+        if previous == stock.margins.get().unit_cost() {
             return;
         }
         let Some(amount) = previous else { return };

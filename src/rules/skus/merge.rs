@@ -163,7 +163,7 @@ impl Engine {
         let earlier = self.data.names.renames.last();
         let previous = PreviousSku { name: from.clone(), newest, sides: plan.sides.clone() };
         self.data.rename_sku(work.stamp.index, previous, into);
-        if !plan.is_rename && !self.before_0_5() {
+        if !plan.is_rename {
             self.data.keep_merged_costs(work.stamp.index, from, source);
         }
         self.data.merge_receipts(from, into, work.stamp);
@@ -184,9 +184,7 @@ impl Engine {
     /// Returns `None` if the merge is done already.
     fn plan_merge(&self, request: &SkuMerge, index: u64) -> Result<Option<MergePlan>, String> {
         let (data, is_rename) = (&self.data, request.is_rename);
-        if self.before_0_3() {
-            return Err("not all nodes can rename SKUs yet".into());
-        } else if data.names.renames.count >= RENAMES_MAX {
+        if data.names.renames.count >= RENAMES_MAX {
             return Err(alloc::format!(
                 "{RENAMES_MAX} SKUs were renamed already, which is the most"
             ));
@@ -226,20 +224,12 @@ impl Engine {
         }
         let keys = data.keys_in(source, &target)?;
         let (from, into, source) = (from.into(), into.into(), Arc::clone(source));
-        let sides = if is_rename {
-            None
-        } else {
-            self.merge_sides([(&from, &source), (&into, &target)], index)
-        };
+        // Each side of a merge keeps its own stock counts.
+        let sides = (!is_rename).then(|| {
+            let skus = [(&from, &source), (&into, &target)];
+            Box::new(skus.map(|(sku, stock)| self.merge_side(sku, stock, index)))
+        });
         Ok(Some(MergePlan { from, into, source, target, is_rename, keys, sides }))
-    }
-
-    /// The *sides* of a merge: both SKUs as they were before it. Each keeps its own stock counts.
-    fn merge_sides(&self, skus: [(&Id, &Stock); 2], index: u64) -> Option<Box<[MergeSide; 2]>> {
-        if self.before_0_4() {
-            return None;
-        }
-        Some(Box::new(skus.map(|(sku, stock)| self.merge_side(sku, stock, index))))
     }
 
     /// The SKU that stays keeps its settings and texts, and gets those that it lacks.
@@ -291,15 +281,12 @@ impl Engine {
             let own = target.levels.get(location.as_str());
             let is_doubted = own.iter().chain([&level]).any(|side| self.data.needs_count(side));
             let mut sum = self.stock_mut(into).levels.entry(&location);
-            if let Some(own) = own {
+            if let Some((own, sides)) = own.zip(plan.sides.as_deref()) {
                 sum.doubted = if is_doubted { work.stamp.index } else { 0 };
                 sum.is_counted |= level.is_counted;
                 sum.unfound += level.unfound;
                 sum.unfound_at = sum.unfound_at.max(level.unfound_at);
-                match &plan.sides {
-                    None => sum.keep_older_count(&level),
-                    Some(sides) => sum.put_counts(merged_counts(sides, &level, &own)),
-                }
+                sum.put_counts(merged_counts(sides, &level, &own));
                 match (&mut sum.compared, level.compared) {
                     (Some(compared), Some(more)) => compared.add_followed(&more),
                     (compared @ None, more) => *compared = more,

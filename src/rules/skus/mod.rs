@@ -51,9 +51,6 @@ impl Data {
 impl Engine {
     /// Returns the reason why an edit is not possible.
     pub(crate) fn check_edit(&self, sku: &str, edit: &SkuEdit) -> Result<(), String> {
-        if self.before_0_3() && *edit != SkuEdit::default() {
-            return Err("not all nodes know the details of SKUs yet".into());
-        }
         edit.description.check()?;
         if edit.is_stockless == Some(true) {
             self.data.check_stockless(sku)?;

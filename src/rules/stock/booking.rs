@@ -251,7 +251,7 @@ impl Engine {
         if pending.kind.is_physical() && !is_carried {
             self.admit_stock(work, pending.sku)?;
         }
-        let (origin, mut recorded) = (self.booker(work, pending), Vec::new());
+        let (origin, mut recorded) = (booker(work, pending), Vec::new());
         let first = work.effects.movements.len();
         // Most bookings concern one SKU that has stock already. It is changed in place.
         let is_plain = pending.parts.is_empty()
@@ -297,9 +297,6 @@ impl Engine {
     /// Books the sale that a SKU lacks where more was shipped or cancelled than was committed. Otherwise units that are
     /// gone would be available.
     pub(crate) fn cover_committed(&mut self, work: &mut Work, sku: &str) {
-        if self.before_0_3() {
-            return;
-        }
         let Some(stock) = self.data.stock.get(sku) else {
             return;
         };
@@ -317,16 +314,6 @@ impl Engine {
             };
             // The level moves towards 0, so it stays within its bounds.
             let _ = self.record_movement(work, &movement);
-        }
-    }
-
-    fn booker(&self, work: &Work, movement: &NewMovement<'_>) -> Option<Booker> {
-        if self.before_0_3() {
-            return None;
-        }
-        match movement.channel {
-            Some(channel) if movement.is_reported => Some(Booker::Channel(channel.into())),
-            _ => work.token.clone().map(Booker::Token),
         }
     }
 
@@ -397,7 +384,7 @@ impl Engine {
             &channel_state.definition,
             self.data.now,
         );
-        let sold_at = self.time_of_sale(movement);
+        let sold_at = time_of_sale(movement);
         let moved = self.moved_by(channel, movement);
         let paced =
             if movement.kind == MovementKind::Sale { paced(movement, &moved) } else { None };
@@ -408,7 +395,7 @@ impl Engine {
                 continue;
             }
             self.trace_sale(id, movement);
-            let is_uncertain = units < 0 && self.is_uncertain(movement, id, &moved);
+            let is_uncertain = units < 0 && is_uncertain(movement, id, &moved);
             // One change for both, because each unpacks the listing and packs it again.
             let rest = self.change_listing(id, |listing| {
                 let timing = if listing.discrepancy.is_uncounted() { None } else { timing };
@@ -433,23 +420,15 @@ impl Engine {
         }
     }
 
-    /// The time of a sale by its channel's clock; `None` for any other movement.
-    fn time_of_sale(&self, movement: &NewMovement<'_>) -> Option<Millis> {
-        if self.before_0_5() {
-            return None;
-        }
-        movement.ordered_at.or(movement.occurred).filter(|_| movement.kind == MovementKind::Sale)
-    }
-
     /// Notes that a channel did not make these sales at the booking's location, as was assumed, but at another one.
     pub(crate) fn record_sold_elsewhere(&mut self, order: &str, movement: &NewMovement<'_>) {
         let Some(channel) = movement.channel else { return };
         // An order without a location is requested when it arrives.
         let request = self.data.reloads.get(&(channel.into(), order.into()));
-        let arrived = if self.before_0_5() { None } else { request.map(|request| request.since) };
+        let arrived = request.map(|request| request.since);
         let moved = self.moved_by(channel, movement);
         for (id, units) in &moved {
-            if self.is_uncertain(movement, id, &moved) {
+            if is_uncertain(movement, id, &moved) {
                 continue;
             }
             let existing = self.data.channels.get(channel).zip(self.data.listing_at(id));
@@ -465,25 +444,6 @@ impl Engine {
                 listing.velocity.sold = listing.velocity.sold.saturating_sub(sold(movement));
             });
         }
-    }
-
-    /// Returns true for a listing that the channel may or may not have lowered: that of a kit's component, or one of several.
-    fn is_uncertain(
-        &self,
-        movement: &NewMovement<'_>,
-        ListingId { sku, .. }: &ListingId,
-        all: &[(ListingId, i64)],
-    ) -> bool {
-        if self.before_0_3() {
-            return false;
-        }
-        let has_several = || {
-            all.iter()
-                .filter(|(ListingId { sku: listed_sku, .. }, _)| listed_sku == sku)
-                .nth(1)
-                .is_some()
-        };
-        *sku != movement.sku || has_several()
     }
 
     /// The listings that the channel may lower itself, and by how many units. Units that it sold at another
@@ -547,4 +507,31 @@ fn paced<'a>(movement: &NewMovement<'_>, moved: &'a [(ListingId, i64)]) -> Optio
 
 fn sold(movement: &NewMovement<'_>) -> u64 {
     u64::try_from(movement.quantity).unwrap_or(0)
+}
+
+fn booker(work: &Work, movement: &NewMovement<'_>) -> Option<Booker> {
+    match movement.channel {
+        Some(channel) if movement.is_reported => Some(Booker::Channel(channel.into())),
+        _ => work.token.clone().map(Booker::Token),
+    }
+}
+
+/// The time of a sale by its channel's clock; `None` for any other movement.
+fn time_of_sale(movement: &NewMovement<'_>) -> Option<Millis> {
+    movement.ordered_at.or(movement.occurred).filter(|_| movement.kind == MovementKind::Sale)
+}
+
+/// Returns true for a listing that the channel may or may not have lowered: that of a kit's component, or one of several.
+fn is_uncertain(
+    movement: &NewMovement<'_>,
+    ListingId { sku, .. }: &ListingId,
+    all: &[(ListingId, i64)],
+) -> bool {
+    let has_several = || {
+        all.iter()
+            .filter(|(ListingId { sku: listed_sku, .. }, _)| listed_sku == sku)
+            .nth(1)
+            .is_some()
+    };
+    *sku != movement.sku || has_several()
 }

@@ -86,9 +86,6 @@ impl Engine {
 
     /// Makes a count the newest of its level.
     pub(crate) fn add_count(&mut self, sku: &str, location: &str, count: LevelCount) {
-        if self.before_0_4() {
-            return self.replace_count(sku, location, count);
-        }
         self.stock_mut(sku).levels.entry(location).add_count(count);
     }
 
@@ -128,9 +125,6 @@ impl Engine {
 
     /// Takes back the units on hand that a late report changed, where a count includes them.
     pub(super) fn take_back_counted(&mut self, work: &mut Work, movement: &NewMovement<'_>) {
-        if self.before_0_4() {
-            return self.take_back_by_newest_count(work, movement);
-        }
         let Some(sign) = movement.kind.on_hand_sign() else { return };
         let (index, at) = (work.stamp.index, later_than(movement.occurred, work.stamp.now));
         if movement.occurred.is_none() {

@@ -197,16 +197,13 @@ impl Engine {
         self.remember_receipt(request, quantity, now);
         let seen = Seen { body: request.body, index, time: now };
         let expires = now + limits::MOVEMENT_ID_KEEP_MS;
-        let ids_max = self.evicts_at(limits::MOVEMENT_IDS_MAX);
-        self.data.recorded_movements_mut().insert(request.key, seen, expires, ids_max);
+        // `summarise` bounds the table.
+        self.data.recorded_movements_mut().insert(request.key, seen, expires, usize::MAX);
         MovementOutcome::Applied
     }
 
     /// Remembers a receipt with a reference, so that a file does not receive the same units again.
     fn remember_receipt(&mut self, request: &MovementRequest, quantity: i64, now: Millis) {
-        if self.before_0_3() {
-            return;
-        }
         if let Some(reference) = &request.reference
             && request.kind == MovementKind::Receipt
         {
@@ -264,7 +261,7 @@ impl Engine {
             Some(count) => difference(request, count, stored)?,
             None if is_quantity(kind, request.quantity) => request.quantity,
             // Announced units may be taken back. The booking refuses more than there are.
-            None if self.corrects_incoming(request) => request.quantity,
+            None if corrects_incoming(request) => request.quantity,
             None => return Err(MovementRejection::Quantity.reason().into()),
         };
         self.check_count_time(request)?;
@@ -305,7 +302,7 @@ impl Engine {
 
     /// Refuses a count that is dated before a standing one. It would replace that, and date the difference back.
     fn check_count_time(&self, request: &MovementRequest) -> Result<(), String> {
-        if self.before_0_5() || request.count.is_none() || request.occurred_ms.is_none() {
+        if request.count.is_none() || request.occurred_ms.is_none() {
             return Ok(());
         }
         let at = later_than(request.occurred_ms, Millis::MAX);
@@ -314,15 +311,6 @@ impl Engine {
             return Err("stale: it was counted later; past stock values omit this count too".into());
         }
         Ok(())
-    }
-
-    /// Returns true if a request changes the announced units, in either direction.
-    fn corrects_incoming(&self, request: &MovementRequest) -> bool {
-        if self.before_0_3() {
-            return false;
-        }
-        request.kind == MovementKind::Incoming
-            && is_quantity(MovementKind::Adjustment, request.quantity)
     }
 }
 
@@ -353,4 +341,10 @@ fn difference(
         ));
     }
     Ok(count.units - on_hand)
+}
+
+/// Returns true if a request changes the announced units, in either direction.
+fn corrects_incoming(request: &MovementRequest) -> bool {
+    request.kind == MovementKind::Incoming
+        && is_quantity(MovementKind::Adjustment, request.quantity)
 }

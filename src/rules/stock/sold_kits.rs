@@ -99,9 +99,6 @@ impl Engine {
         movement: &NewMovement<'_>,
         mut sales: Vec<SoldKits>,
     ) {
-        if self.before_0_4() {
-            return;
-        }
         let NewMovement { sku, location, parts, quantity, kind, .. } = *movement;
         let is_known = self.data.kits.sold.get(sku).is_some();
         if parts.is_empty() && !is_known {

@@ -47,9 +47,6 @@ impl Engine {
 
     /// Returns true if a level needs a count. It then takes one even at a mirror.
     pub(crate) fn is_count_requested(&self, sku: &str, location: &str) -> bool {
-        if self.before_0_5() {
-            return false;
-        }
         self.data.level(sku, location).is_some_and(|level| self.data.needs_count(&level))
     }
 

@@ -8,12 +8,12 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::drift::{Drift, ShopDecision};
+use crate::Reply;
 use crate::allocation::sums::spread;
 use crate::ledger::{MovementKind, MovementRejection};
 use crate::listing::{EditUncertainty, Listing, ListingId};
 use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
-use crate::{Millis, Reply};
 
 impl Engine {
     /// Decides on all drifts of a shop that the person has seen. Accepting skips implausible
@@ -90,7 +90,7 @@ impl Engine {
         }
         let (recipe, cause) =
             (self.data.kits.recipe(sku), alloc::format!("drift:{}", drift.number));
-        let occurred = self.drift_time(&drift);
+        let occurred = Some(drift.since);
         let bookings = parts.iter().map(|(location, units)| NewMovement {
             parts: &recipe,
             channel: Some(channel),
@@ -123,28 +123,14 @@ impl Engine {
 
     /// Stores an accepted drift as an edit that can be undone. Its movements begin at index `first`.
     fn store_as_edit(&mut self, work: &mut Work, id: &ListingId, drift: &Drift, first: usize) {
-        if self.before_0_4() {
-            return;
-        }
         self.keep_edit(work, id.channel(), first);
         self.trace_accepted_drift(id, drift, work.stamp.index);
         self.mark_recorded(id, drift.units, drift.edits.typed);
     }
 
-    /// The time of the adjustment that accepts a drift.
-    fn drift_time(&self, drift: &Drift) -> Option<Millis> {
-        if self.before_0_4() {
-            return None;
-        }
-        Some(drift.since)
-    }
-
     /// The units of waiting differences that may repeat the drift's edit, after a push set the shop
     /// back.
     fn repeated_units(&self, id: &ListingId, listing: &Listing, drift: &Drift) -> i64 {
-        if self.before_0_4() {
-            return self.all_waiting_units(id, listing);
-        }
         // The shop was not set back, so a new difference is no repetition.
         if self.data.has_standing_edit(id) {
             return 0;

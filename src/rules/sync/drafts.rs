@@ -65,9 +65,6 @@ impl Engine {
         polled: Millis,
         through: Millis,
     ) -> Vec<ListingId> {
-        if self.before_0_5() {
-            return waiting;
-        }
         waiting.retain(|id| {
             let Some(before) = self.data.listing_at(id) else { return true };
             // A failed listing may never get its reading, and its overdue units stop the channel's raises.
@@ -88,7 +85,7 @@ impl Engine {
     /// Keeps former drafts off sale, unless an accepted edit can safely deduct them. Returns the rest of the edit.
     pub(super) fn hold_transferred(&mut self, id: &ListingId, edit: Edit) -> Edit {
         let is_accepted = self.data.edit_mode(id.channel()) == EditMode::Accept;
-        if self.before_0_5() || edit.units >= 0 {
+        if edit.units >= 0 {
             return edit;
         }
         self.change_listing(id, |listing| listing.hold_transferred(edit, is_accepted))
@@ -103,7 +100,7 @@ impl Engine {
             MovementKind::Cancellation | MovementKind::Fulfilment => true,
             _ => false,
         };
-        if self.before_0_5() || !may_matter {
+        if !may_matter {
             return;
         }
         let Some(channel) = self.data.channels.get(name) else { return };

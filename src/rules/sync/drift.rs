@@ -11,6 +11,7 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 
 use super::edits::EditMode;
+use super::polls::lists_within_ms;
 use crate::channel::Channel;
 use crate::ledger::MovementKind;
 use crate::limits::{CLOCKS_APART_MS, DRIFT_MIN, LEVEL_MAX, LISTED_WITHIN_MS};
@@ -23,21 +24,11 @@ use crate::{Millis, PackedRef};
 pub use stored::sync::drift::{Drift, DriftEdits, Drifts, ShopDecision};
 
 impl Engine {
-    /// The time by which a channel's orders and its readings may be apart. `None` if its listings have no
-    /// [leeway](crate::listing::ListingLeeway): an ERP reports each movement by itself.
-    pub(crate) fn late_by(&self, channel: &Channel) -> Option<Millis> {
-        if self.before_0_4() {
-            return None;
-        }
-        (!channel.definition.shows_on_hand())
-            .then(|| self.lists_within_ms(channel).min(LISTED_WITHIN_MS))
-    }
-
     /// An order counts as older than a reading up to this time after it. That is well within the wait for orders, so a
     /// sale after the wait does not.
     pub(super) fn times_apart_ms(&self, id: &ListingId) -> Millis {
         let channel = self.data.channels.get(id.channel());
-        channel.and_then(|channel| self.late_by(channel)).map_or(CLOCKS_APART_MS, |wait| wait / 2)
+        channel.and_then(late_by).map_or(CLOCKS_APART_MS, |wait| wait / 2)
     }
 
     /// Adds leeway for units that the channel took off sale, and may have put back. `size` is their
@@ -84,7 +75,7 @@ impl Engine {
         let channel_state = self.data.channels.get(channel);
         let channel_state = channel_state
             .filter(|channel| channel.definition.pushes && !channel.is_before(occurred));
-        let Some(lag) = channel_state.and_then(|channel| self.late_by(channel)) else { return };
+        let Some(lag) = channel_state.and_then(late_by) else { return };
         let takes_edits = self.data.edit_mode(channel) != EditMode::Overwrite;
         for (id, units) in self.moved_by(channel, movement) {
             let drift = self.data.drifts.by_listing.get(&id).copied();
@@ -124,9 +115,6 @@ impl Engine {
         if self.data.awaits_first_count(id, &listing) {
             return;
         }
-        if self.before_0_4() {
-            return self.record_drift_without_leeway(work, id, &listing, units);
-        }
         if self.change_listing(id, |listing| listing.excuse(units)) == Some(true) {
             // Where edits are accepted, an excused edit would be lost silently. But a busy listing
             // often has a small surplus from its orders.
@@ -162,9 +150,6 @@ impl Engine {
     /// Returns true if missing units belong to an order that arrived cancelled, and another sale has hidden its restock.
     /// Where a push can overwrite a sale, the same surplus proves nothing.
     fn is_restock_hidden(&self, channel: &str, listing: &Listing, units: i64) -> bool {
-        if self.before_0_5() {
-            return false;
-        }
         let channel = self.data.channels.get(channel);
         channel.is_some_and(|channel| channel.definition.capabilities().sets_atomically)
             && units < 0
@@ -174,16 +159,12 @@ impl Engine {
 
     /// Records a drift unless the listing has an equal one. A second writer repeats the same
     /// difference, and the drift must keep its number so that a person can accept it.
-    pub(super) fn record_drift_once(&mut self, work: &mut Work, id: &ListingId, units: i64) {
+    fn record_drift_once(&mut self, work: &mut Work, id: &ListingId, units: i64) {
         if self.data.drifts.by_listing.get(id).is_none_or(|drift| drift.units != units) {
-            self.record_drift(work, id, units);
+            self.data.drifts_mut().record(id, units, work.stamp.now);
+            let event = NoticeEvent::Drift { channel: id.channel().to_string(), units };
+            work.notices.push((id.sku.to_string(), event));
         }
-    }
-
-    pub(super) fn record_drift(&mut self, work: &mut Work, id: &ListingId, units: i64) {
-        self.data.drifts_mut().record(id, units, work.stamp.now);
-        let event = NoticeEvent::Drift { channel: id.channel().to_string(), units };
-        work.notices.push((id.sku.to_string(), event));
     }
 
     /// Adds an edit to the drift of its listing. If the edit `stands`, it is not set back.
@@ -198,7 +179,6 @@ impl Engine {
         let before = self.data.undecided(&id.key, &id.sku);
         let (was_withheld, was_kept) = (before.withheld, before.kept);
         let kept_max = if stands && edit.marks.is_carried { LEVEL_MAX } else { was_kept };
-        let kept_max = if self.before_0_5() { 0 } else { kept_max };
         let discrepancy = self.data.listing_at(id).map(|listing| listing.discrepancy);
         let is_set_back = discrepancy.as_ref().is_some_and(|found| !found.is_uncounted());
         let existing = self.data.drifts_mut().by_listing.get_mut(id);
@@ -329,9 +309,7 @@ impl Engine {
             let is_reported = |location: &str| {
                 self.data.is_managed(&sku, location) || self.data.check_writable(location).is_err()
             };
-            if source == target
-                || !self.before_0_5() && is_reported(&source) != is_reported(&target)
-            {
+            if source == target || is_reported(&source) != is_reported(&target) {
                 continue;
             }
             let followed =
@@ -383,9 +361,6 @@ impl Engine {
         let apart = if had_drift { self.times_apart_ms(id) } else { 0 };
         // `open` is the part of `rest` that does not explain the drift either.
         let open = self.data.drifts_mut().explain(id, rest, occurred, apart);
-        if self.before_0_3() {
-            return;
-        }
         // A drift that is now fully explained is no evidence of a second writer.
         let mut is_refuted = had_drift && self.data.drifts.by_listing.get(id).is_none();
         // `units < rest` means that a sale (below zero) explained missing units.
@@ -395,9 +370,6 @@ impl Engine {
             channel.second_writer.record_explained(now);
             is_refuted |= channel.second_writer.is_reported_early()
                 && self.dues.counts(id.channel()).missing == 0;
-        }
-        if self.before_0_4() {
-            return;
         }
         if is_refuted {
             self.withdraw_writer(id.channel());
@@ -464,11 +436,6 @@ impl Engine {
 
     /// Explains the differences of a listing by moved units. Returns the units that explain nothing.
     fn explain_by_movement(&mut self, id: &ListingId, units: i64) -> Option<i64> {
-        if self.before_0_4() {
-            return self.change_listing(id, |listing| {
-                listing.discrepancy.unexplained_mut().explain(units)
-            });
-        }
         let now = self.data.now;
         self.change_listing(id, |listing| {
             let rest = listing.discrepancy.unexplained_mut().explain(units);
@@ -506,4 +473,10 @@ impl Engine {
         let listings = stock.listings.packed().filter(is_there);
         listings.map(|(key, _)| ListingId { key, sku: sku.into() }).collect()
     }
+}
+
+/// The time by which a channel's orders and its readings may be apart. `None` if its listings have no
+/// [leeway](crate::listing::ListingLeeway): an ERP reports each movement by itself.
+pub(super) fn late_by(channel: &Channel) -> Option<Millis> {
+    (!channel.definition.shows_on_hand()).then(|| lists_within_ms(channel).min(LISTED_WITHIN_MS))
 }

@@ -149,9 +149,6 @@ impl Engine {
 
     /// Applies a reading to the count of its SKU. `before` is the listing without that reading.
     pub(crate) fn read_for_count(&mut self, work: &mut Work, id: &ListingId, before: &Listing) {
-        if self.before_0_4() {
-            return;
-        }
         self.read_unlinked_units(id, before, work.stamp.now);
         let listing = self.data.listing_at(id);
         let channel = self.data.channels.get(id.channel()).filter(|channel| channel.sells());
@@ -201,12 +198,11 @@ impl Engine {
                 && entry.is_none_or(|entry| !entry.sells_at_zero())
         };
         let is_new = if stock.is_blank() {
-            units > 0 && (shown > 0 || shown == 0 && is_sold_out())
+            shown > 0 || shown == 0 && is_sold_out()
         } else {
-            let disputes = units > 0 || units < 0 && self.before_0_5();
-            disputes && shown > 0 && before.range.shown().is_none()
+            shown > 0 && before.range.shown().is_none()
         };
-        is_new.then_some(units)
+        (units > 0 && is_new).then_some(units)
     }
 
     /// Takes the first counts that the listings of a SKU are ready to give.
@@ -252,9 +248,6 @@ impl Engine {
 
     /// Returns true if a later listing gave the count while this one waited for its orders.
     fn replaces_count(&self, sku: &str, listing: &Listing, sources: &[String]) -> bool {
-        if self.before_0_5() {
-            return false;
-        }
         let given = sources.iter().find_map(|at| self.data.first_count_at(sku, at));
         given
             .and_then(|(id, _)| self.data.listing_at(&id))
@@ -280,7 +273,7 @@ impl Engine {
         let unsold = surplus - self.sold_elsewhere(id, listing, sources);
         let replaces = self.replaces_count(sku, listing, sources);
         let difference = match given {
-            Some((_, (higher, _))) if surplus < 0 && (replaces || self.before_0_5()) => {
+            Some((_, (higher, _))) if surplus < 0 && replaces => {
                 self.data.drifts_mut().put(&higher, -surplus, stamp.now);
                 surplus
             }

@@ -70,14 +70,11 @@ impl Engine {
             let current = if shadow { recorded } else { listing.expected() };
             // No push is due while it is paused for a second writer, or if 0 would erase a real negative quantity.
             let stays = |target: i64| {
-                if self.before_0_3() {
-                    return false;
-                }
                 let owes = |channel| target == 0 && self.data.owes(sku, channel, &listing);
                 !shadow && (listing.paused_for(target).is_some() || channel.is_some_and(owes))
             };
             let is_right = current == desired || desired.is_some_and(stays);
-            let is_retried = self.retries_for(&listing, desired);
+            let is_retried = desired.is_some_and(|target| listing.is_worth_a_try(target));
             let must_push =
                 listing.push.must_push() && listing.push.in_flight().is_none() && !shadow;
             let differs = listing.range.must_read() || must_push || !is_right;
@@ -105,13 +102,5 @@ impl Engine {
             });
             self.refresh(sku, Some(cause), exposures);
         }
-    }
-
-    /// Returns true if a new target ends the failure of a listing.
-    fn retries_for(&self, listing: &Listing, desired: Option<i64>) -> bool {
-        if self.before_0_3() {
-            return false;
-        }
-        desired.is_some_and(|target| listing.is_worth_a_try(target))
     }
 }

@@ -19,7 +19,6 @@
 //! | `test_push` | tests a channel by lowering and restoring one listing |
 //! | `dues`, `due_listings` | derived indexes of waiting listings |
 //! | `owned` | the tables that only this area may change directly |
-//! | `legacy` | the rules of earlier releases |
 
 pub mod checkout;
 mod decisions;
@@ -30,7 +29,6 @@ pub(crate) mod dues;
 pub mod edits;
 pub mod first_counts;
 pub mod held;
-mod legacy;
 mod listings;
 mod owned;
 pub(crate) mod owners;

@@ -23,9 +23,7 @@ owns! {
 
 impl GuardedData {
     pub(crate) fn expire_drifts(&mut self, now: Millis) {
-        if !self.before_0_5() {
-            self.drifts_mut().keep_withheld();
-        }
+        self.drifts_mut().keep_withheld();
         self.drifts_mut().expire(now);
     }
 

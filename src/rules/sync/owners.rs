@@ -8,6 +8,7 @@
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use super::polls::lists_within_ms;
 use crate::channel::{Lanes, Owner, Paused, Reading};
 use crate::listing::{Class, Edit, Listing, ListingId, PendingChange};
 use crate::machine::{Engine, Work};
@@ -143,7 +144,7 @@ impl Engine {
                 None => Reading { bucket: 0, known_by: Some(now.saturating_sub(unknown_for)) },
             });
         }
-        if self.before_0_3() || unknown_for > 0 {
+        if unknown_for > 0 {
             return Reply::Done;
         }
         // A person who asks for the check also wants failed listings to be tried again.
@@ -164,9 +165,6 @@ impl Engine {
 
     /// The failed listing that is tried again next, and when.
     pub(crate) fn next_retry(&self) -> Option<(Millis, ListingId)> {
-        if self.before_0_3() {
-            return None;
-        }
         let (at, channel, name) = self.dues.retries.first()?;
         Some((at, ListingId::parse(channel, name)))
     }
@@ -250,9 +248,6 @@ impl Engine {
     /// Returns true for a scheduled check of a channel without a daily limit. Such a check reads
     /// listings of eBay's Trading API only once a day, because that API allows few calls.
     fn spares_calls(&self, channel: &str, reading: Reading) -> bool {
-        if self.before_0_3() {
-            return false;
-        }
         self.data.channels.get(channel).is_some_and(|channel| {
             channel.definition.per_day == 0 && reading.known_by < Some(channel.reconciled)
         })
@@ -273,9 +268,8 @@ impl Engine {
     /// A push of a whole channel names no listing, so it is no decision on their units.
     fn give_up_missing(&mut self, work: &mut Work, id: &ListingId, is_named: bool) {
         let channel = self.data.channels.get(id.channel());
-        let is_decided = channel.is_none_or(|channel| {
-            !self.keeps_missing(channel) || is_named && !channel.lacks_orders
-        });
+        let is_decided = channel
+            .is_none_or(|channel| !channel.keeps_missing() || is_named && !channel.lacks_orders);
         let through = work.stamp.now.saturating_sub(limits::SETTING_KEEP_MS);
         let overwrites = self.data.edit_mode(id.channel()) == EditMode::Overwrite;
         let listed = |listing: &mut Listing| {
@@ -310,9 +304,6 @@ impl Engine {
 
     /// The time after midnight UTC at which a channel's daily quota is renewed.
     fn quota_day_begins_ms(&self, channel: &str) -> Millis {
-        if self.before_0_4() {
-            return 0;
-        }
         self.data
             .channels
             .get(channel)
@@ -329,7 +320,7 @@ impl Engine {
     /// well before the poll can no longer be explained, and become edits or drifts.
     pub(crate) fn record_poll_end(&mut self, work: &mut Work, channel: &str, began: Millis) {
         let Some(channel_state) = self.data.channels.get(channel) else { return };
-        let through = began.saturating_sub(self.lists_within_ms(channel_state));
+        let through = began.saturating_sub(lists_within_ms(channel_state));
         let requested_by = began.saturating_sub(channel_state.lists_most_within_ms());
         let is_complete = !self.awaits_fetch(channel, requested_by);
         if is_complete {

@@ -33,7 +33,7 @@ impl Engine {
     pub(super) fn awaits_fetch(&self, channel: &str, through: Millis) -> bool {
         // An unpaid order cannot be fetched, and its units wait as a purchase.
         let lists_when_paid = |state: &Channel| state.definition.capabilities().lists_when_paid;
-        if self.before_0_5() || self.data.channels.get(channel).is_some_and(lists_when_paid) {
+        if self.data.channels.get(channel).is_some_and(lists_when_paid) {
             return false;
         }
         let reloads = self.data.reloads.range((String::from(channel), String::new())..);
@@ -50,21 +50,12 @@ impl Engine {
         restored.awaited.contains(channel).then_some(restored.at)
     }
 
-    /// The longest time that a channel takes to list an order.
-    pub(crate) fn lists_within_ms(&self, channel: &Channel) -> Millis {
-        if self.before_0_3() || !channel.definition.capabilities().lists_at_once {
-            return channel.lists_within_ms();
-        }
-        limits::LISTED_AT_ONCE_MS
-    }
-
     /// When to poll a channel's orders because of unexplained units: soon after they were found, and again when the
     /// channel has surely listed all earlier orders. A count in an ERP needs polls too. `requested_at` is the time of the last poll.
     #[must_use]
     pub fn poll_due_at(&self, channel: &str, requested_at: Millis) -> Option<Millis> {
         let channel_state = self.data.channels.get(channel)?;
-        let (listed, max) =
-            (self.lists_within_ms(channel_state), channel_state.lists_most_within_ms());
+        let (listed, max) = (lists_within_ms(channel_state), channel_state.lists_most_within_ms());
         // Before its opening count, each listing of a new shop differs. No order would explain that.
         let is_counted = self.data.connections.stage(channel) == Stage::Done
             || channel_state.definition.receives_pushes();
@@ -98,5 +89,14 @@ impl Engine {
         let listings = self.checked_by_poll(channel);
         let listings = listings.filter_map(|name| self.data.listing(channel, name));
         listings.filter_map(|listing| listing.discrepancy.unexplained().missing_since()).min()
+    }
+}
+
+/// The longest time that a channel takes to list an order.
+pub(super) fn lists_within_ms(channel: &Channel) -> Millis {
+    if channel.definition.capabilities().lists_at_once {
+        limits::LISTED_AT_ONCE_MS
+    } else {
+        channel.lists_within_ms()
     }
 }

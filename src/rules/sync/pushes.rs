@@ -12,6 +12,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::cell::Cell;
 
+use super::drift::late_by;
 use crate::channel::Channel;
 use crate::command::origin::Lane;
 use crate::command::reply::{Confirmed, Intended, PushStep};
@@ -81,9 +82,10 @@ impl Engine {
             // A single call compares the old quantity by itself, so a guess from open orders is enough. If the guess
             // needs no push, or a push was lost, the listing is read. A forced push uses any guess, also after a
             // lost push that has been read.
-            let guess = guess_shown(&listing, stale, shows_on_hand, self.is_forced(&listing))
-                .filter(|guess| *guess != quantity || self.is_forced(&listing))
-                .filter(|_| !fed && !is_outdated && self.may_guess(shadow));
+            let guess = guess_shown(&listing, stale, shows_on_hand, listing.push.must_push())
+                .filter(|guess| *guess != quantity || listing.push.must_push())
+                // In shadow mode, no call checks the guess.
+                .filter(|_| !fed && !is_outdated && !shadow);
             let step = match if unread { guess } else { listing.range.shown() } {
                 // Only the urgent lane reads, so that no reading is reported after a later one.
                 None if fed => continue,
@@ -114,27 +116,8 @@ impl Engine {
         Reply::Intended(intended)
     }
 
-    /// Returns true if a push may start from a guessed quantity. In shadow mode, no call checks the guess.
-    fn may_guess(&self, is_shadow: bool) -> bool {
-        if self.before_0_4() {
-            return true;
-        }
-        !is_shadow
-    }
-
-    /// Returns true if a push is needed even though the guessed quantity is the target.
-    fn is_forced(&self, listing: &Listing) -> bool {
-        if self.before_0_5() {
-            return false;
-        }
-        listing.push.must_push()
-    }
-
     /// Returns true if the push that follows a lagging reading can start from the quantity that the open units predict.
     fn pushes_after_lag(&self, channel: &Channel, listing: &Listing) -> bool {
-        if self.before_0_5() {
-            return false;
-        }
         listing.push.in_flight().is_none()
             && listing.by_orders_after_lag().is_some()
             && !channel.definition.shadow
@@ -142,22 +125,12 @@ impl Engine {
             && !self.data.is_outdated(listing)
     }
 
-    fn begin_push(&mut self, id: &ListingId, before: &Listing, mut push: InFlight, now: Millis) {
-        if self.before_0_5() {
-            push.is_relative = false;
-        }
+    fn begin_push(&mut self, id: &ListingId, before: &Listing, push: InFlight, now: Millis) {
         if push.fed && before.range.unanswered().is_some_and(|lost| lost.has_feed()) {
             // The end of this feed will say nothing about the lost one.
-            self.remember_feed(id);
+            self.change_listing(id, |listing| listing.range.remember_feed());
         }
         self.change_listing(id, |listing| listing.intend(push, now));
-    }
-
-    fn remember_feed(&mut self, id: &ListingId) {
-        if self.before_0_4() {
-            return;
-        }
-        self.change_listing(id, |listing| listing.range.remember_feed());
     }
 
     /// Returns true if a listing must be read before a feed may set it.
@@ -217,7 +190,7 @@ impl Engine {
         // If a feed (a batch of pushes) ends after its push was given up, only a new reading tells the quantity.
         let ended = |listing: &mut Listing| listing.feed_ended(revision, stamp);
         if self.change_listing(&listing_id, ended) == Some(true) {
-            self.remember_feed(&listing_id);
+            self.change_listing(&listing_id, |listing| listing.range.remember_feed());
             work.touch(&listing_id.sku, Some(PendingChange::new(Class::Sale, stamp.now)));
             return;
         }
@@ -358,9 +331,6 @@ impl Engine {
 
     /// Clears the edits that are lost relative pushes. A poll must have ruled out orders, because the units return to sale.
     pub(super) fn explain_lost_differences(&mut self, ended: &mut [(ListingId, Edit)]) {
-        if self.before_0_5() {
-            return;
-        }
         for (id, edit) in ended {
             let explain = |listing: &mut Listing| listing.explain_by_lost_difference(*edit);
             if self.change_listing(id, explain) == Some(true) {
@@ -371,18 +341,12 @@ impl Engine {
 
     /// The target of a failed call. It is stored because a very different target justifies a retry.
     fn failed_target(&self, channel: &str, name: &str, push: Option<InFlight>) -> Option<i64> {
-        if self.before_0_3() {
-            return None;
-        }
         push.map(|push| push.quantity)
             .or_else(|| Some(self.data.allocation(channel, name)?.desired))
     }
 
     /// Returns true if an unpaid order may hold the units that a push takes off sale. Only a poll frees them for other channels.
     fn may_hold_lowered_units(&self, channel: &Channel, sku: &str) -> bool {
-        if self.before_0_3() {
-            return false;
-        }
         channel.definition.capabilities().holds_unpaid
             && channel.definition.fetches
             && self.data.is_split(sku)
@@ -392,9 +356,6 @@ impl Engine {
     /// showed. That happens when a push of 0 lands during a checkout. The listing stays negative
     /// only if the ledger's available quantity is negative too.
     fn clear_hidden_debt(&mut self, id: &ListingId, before: &Listing, read: i64) {
-        if self.before_0_4() {
-            return;
-        }
         let is_hidden = |channel: &Channel| {
             channel.definition.capabilities().reads_debt_as_zero
                 && channel.definition.receives_pushes()
@@ -413,22 +374,14 @@ impl Engine {
         ReadingTerms {
             timeout_ms: channel.order_timeout_ms(),
             is_first: self.data.is_outdated(listing),
-            keeps_missing: self.keeps_missing(channel),
-            detects_hidden_changes: self.detects_hidden_changes(channel),
+            keeps_missing: channel.keeps_missing(),
+            detects_hidden_changes: !channel.definition.shows_on_hand(),
             has_writer: channel.second_writer.is_at_work(self.data.now),
             takes_edits: channel.definition.edit_mode() != EditMode::Overwrite
                 && !listing.discrepancy.is_uncounted(),
             sets_atomically: channel.definition.capabilities().sets_atomically,
-            late_by: self.late_by(channel),
+            late_by: late_by(channel),
         }
-    }
-
-    /// Returns true if readings are checked for hidden sales and second writers. An ERP reports each movement, and needs no such check.
-    fn detects_hidden_changes(&self, channel: &Channel) -> bool {
-        if self.before_0_3() {
-            return false;
-        }
-        !channel.definition.shows_on_hand()
     }
 
     /// Records a confirmed push, and a proven second writer, on the listing's channel.

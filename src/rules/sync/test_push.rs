@@ -70,9 +70,6 @@ impl Engine {
         name: &str,
         step: TestStep,
     ) -> Reply {
-        if self.before_0_4() {
-            return Reply::Rejected("a test needs release 0.4 on all nodes".into());
-        }
         let (id, now) = (ListingId::parse(channel, name), work.stamp.now);
         match (step, self.data.check_testable(channel, name)) {
             (TestStep::Restore, _) => {

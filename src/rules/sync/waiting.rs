@@ -76,19 +76,8 @@ impl Engine {
         all.chain(timed.filter(move |name| !overdue.contains(name))).take(LOOKED_AT_ONCE_MAX)
     }
 
-    /// Returns true if a channel's missing units end only by evidence. Nobody buys from an ERP.
-    pub(crate) fn keeps_missing(&self, channel: &Channel) -> bool {
-        if self.before_0_5() {
-            return false;
-        }
-        !channel.definition.shows_on_hand()
-    }
-
     /// Records that a complete poll has covered a channel's sales up to a time.
     pub(super) fn record_polled_through(&mut self, channel: &str, through: Millis) {
-        if self.before_0_5() {
-            return;
-        }
         if let Some(channel) = self.data.channel_mut(channel) {
             channel.polled_through = channel.polled_through.max(through);
         }
@@ -99,7 +88,7 @@ impl Engine {
     pub(super) fn forget_twins(&mut self, id: &ListingId, is_twin: impl Fn(&Difference) -> bool) {
         let channel = self.data.channels.get(id.channel());
         let unrecorded_from = channel
-            .filter(|channel| self.keeps_missing(channel))
+            .filter(|channel| channel.keeps_missing())
             .map_or(Millis::MAX, Channel::unrecorded_from);
         self.change_listing(id, |listing| {
             let unexplained = listing.discrepancy.unexplained_mut();
@@ -113,7 +102,7 @@ impl Engine {
     /// A doubt delays raises of split stock, and expires only after the poll that it has requested.
     pub(crate) fn wake_listing(&mut self, id: &ListingId, now: Millis) -> Option<Edit> {
         let channel = self.data.channels.get(id.channel());
-        let keeps_missing = channel.is_some_and(|channel| self.keeps_missing(channel));
+        let keeps_missing = channel.is_some_and(Channel::keeps_missing);
         let unrecorded_from = channel
             .filter(|channel| channel.lacks_orders || self.data.takes_split_stock(&id.sku))
             .map_or(Millis::MAX, Channel::unrecorded_from);
@@ -134,7 +123,7 @@ impl Engine {
         let changed = self.data.channels.iter().filter_map(|(name, channel)| {
             let first = self.dues.waiting.of(name).next();
             let lacks_orders = first.is_some_and(|(at, _)| at == rank(WaitReason::OrdersUnread))
-                || self.data.attention.cut_off.contains(name) && self.keeps_missing(channel);
+                || self.data.attention.cut_off.contains(name) && channel.keeps_missing();
             (lacks_orders != channel.lacks_orders).then(|| (name.clone(), lacks_orders))
         });
         let changed: Vec<(String, bool)> = changed.collect();

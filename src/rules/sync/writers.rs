@@ -62,9 +62,6 @@ impl Engine {
         waiting: &[ListingId],
         began: Millis,
     ) {
-        if self.before_0_3() {
-            return;
-        }
         let now = work.stamp.now;
         let Some(channel_state) = self.data.channels.get(channel) else { return };
         if channel_state.definition.shows_on_hand() {
@@ -120,9 +117,6 @@ impl Engine {
 
     /// Returns true if many listings fell to 0 by more units than orders would take.
     fn is_writer_evident(&self, waiting: &[ListingId]) -> bool {
-        if self.before_0_4() {
-            return true;
-        }
         let listings = waiting.iter().filter_map(|id| self.data.listing_at(id));
         let emptied = listings.filter(|listing| {
             listing.range.shown() == Some(0) && listing.missing() > UNKNOWN_UNITS_MAX

@@ -5,6 +5,7 @@ use state::audit::{Defect, Deviation, Finding};
 use state::command::{Command, Fact};
 use state::ledger::MovementKind;
 use state::limits::HOUR_MS;
+use state::machine::identity::IdentityEvent;
 use state::sync::held::{UnpaidLine, UnpaidOrder};
 use state::{Millis, State};
 
@@ -67,10 +68,21 @@ fn a_write_differs_from_the_master_until_it_is_replaced() {
 // The shops show the ledger's number while nobody has decided.
 #[test]
 fn an_open_drift_of_an_erp_is_a_difference() {
-    let mut erp = Warehouse::of_release_0_4();
+    let mut erp = Warehouse::compared();
     assert_eq!(deviation(erp.poll("MUG*26 free=26")), None, "its receipt may be on its way");
     erp.play("wait 1h").poll("MUG*26 free=26");
     assert_eq!(deviation(&erp), Some((Deviation::Undecided, 26)));
+}
+
+// The first audit of a new cluster would be overdue since 1970.
+#[test]
+fn audits_are_expected_from_the_naming_of_a_cluster() {
+    let mut node = Node::default();
+    for now in [START, START + HOUR_MS] {
+        node.now = now;
+        node.apply(Command::Identity(IdentityEvent::Named([1; 16])));
+        assert_eq!(node.state.data().audits.since, START);
+    }
 }
 
 /// An order that has sold nothing, and holds so many units.

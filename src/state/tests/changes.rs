@@ -6,7 +6,7 @@ use state::Reply;
 use state::changes::{ChangeHeader, ChangeRows, ChangeStep, CountedLevel, ReceivedLine};
 use state::command::{Command, MovementRequest, SkuSettings};
 use state::ledger::MovementKind;
-use state::machine::versions;
+use state::links::names::SpacedSku;
 use state::order::Removal;
 
 use crate::common::{
@@ -182,18 +182,19 @@ fn a_shipment_from_before_a_count_is_deducted_once() {
 // Orders name a SKU without spaces. They would never sell the stock that release 0.2 has stored with some.
 #[test]
 fn a_stored_sku_with_spaces_is_found_by_its_trimmed_name() {
-    let mut node = Node::of_release("0.2");
+    let mut node = Node { now: START, ..Node::default() };
     node.apply(Command::PutChannel { name: "shop".into(), definition: definition("main") });
     for sku in ["MUG ", "CUP", "\u{a0}CUP"] {
         node.apply(Command::Map { sku: sku.into(), settings: SkuSettings::default() });
     }
-    node.apply(Command::UseVersion(versions::LATEST_KNOWN));
+    node.edit_data(|data| {
+        for (name, sku, has_twin) in [("MUG", "MUG ", false), ("CUP", "\u{a0}CUP", true)] {
+            data.names.spaced.insert(name.into(), SpacedSku { sku: sku.into(), has_twin });
+        }
+    });
     sell(&mut node, &[(0, 2, None)]);
     let data = node.state.data();
     assert_eq!((data.available("MUG ", "main"), data.stock.len()), (-2, 3));
     let named = [" MUG", "CUP ", "\u{a0}CUP", "JUG\t"].map(|text| data.sku_named(text));
     assert_eq!(named, ["MUG ", "CUP", "\u{a0}CUP", "JUG"]);
-    let mut notices =
-        data.notices.entries().iter().map(|(_, notice)| crate::common::told::noticed(notice));
-    assert!(notices.any(|notice| notice.contains("is a twin of \"CUP\"")));
 }

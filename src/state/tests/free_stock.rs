@@ -4,27 +4,25 @@
 use crate::common::{Node, START};
 use crate::scripts::{continued, played};
 
+/// Defines the ERP without pushes, so that the ledger follows it.
+pub(crate) const MASTER: &str = "channel erp main kind=odoo silent";
+
 /// A ledger that has taken the 20 mugs of an ERP.
 pub(crate) struct Warehouse(pub(crate) Node);
 
 impl Warehouse {
     pub(crate) fn new() -> Self {
-        Self::after(None)
+        Self::with(MASTER)
     }
 
-    /// One that compares its stock with the ERP's, instead of following it.
-    pub(crate) fn of_release_0_4() -> Self {
-        Self::after(Some("rules 0.4"))
+    /// One that compares its stock with the ERP's, instead of following it. An ERP with pushes is no master.
+    pub(crate) fn compared() -> Self {
+        Self::with("channel erp main kind=odoo shadow")
     }
 
-    fn after(first: Option<&str>) -> Self {
-        let setup = [
-            "channel shop main silent",
-            "channel erp main kind=odoo silent",
-            "map MUG erp=MUG",
-            "opening erp",
-        ];
-        let mut warehouse = Self(played(first.into_iter().chain(setup).map(Into::into)));
+    fn with(erp: &str) -> Self {
+        let setup = ["channel shop main silent", erp, "map MUG erp=MUG", "opening erp"];
+        let mut warehouse = Self(played(setup.into_iter().map(Into::into)));
         warehouse.poll("MUG*20 free=20").play("looked erp 0s").poll("MUG*20 free=20").has(20, 20);
         warehouse
     }
@@ -80,9 +78,9 @@ fn reserved_and_expired_units_are_off_sale_and_orders_count_once() {
 #[test]
 fn reserved_units_that_leave_change_no_offer() {
     let reserved = "MUG*20 free=5 held:M1=MO1*15";
-    let mut erp = Warehouse::of_release_0_4();
+    let mut erp = Warehouse::compared();
     erp.poll(reserved).moved("M1", "adjustment", -15, "").has(5, 5).poll(reserved).has(5, 5);
-    let mut erp = Warehouse::of_release_0_4();
+    let mut erp = Warehouse::compared();
     erp.poll(reserved).poll("MUG*5 free=5").has(20, 5).moved("M1", "adjustment", -15, "");
     erp.poll("MUG*5 free=5").has(5, 5);
 }
@@ -97,7 +95,7 @@ fn a_scrapped_lot_is_no_shortfall() {
 // One poll may find the reservation of a sale that only the next one reads.
 #[test]
 fn an_unknown_order_is_off_sale_after_two_polls() {
-    let mut erp = Warehouse::of_release_0_4();
+    let mut erp = Warehouse::compared();
     erp.poll("MUG*20 free=5").has(20, 20).tell("erp", "sale S1 NOW L1=MUG*15").has(20, 5);
     erp.poll("MUG*20 free=5").has(20, 5).poll("MUG*20 free=1").poll("MUG*20 free=1").has(20, 1);
     let level = erp.0.state.data().level("MUG", "main").unwrap();
@@ -107,7 +105,7 @@ fn an_unknown_order_is_off_sale_after_two_polls() {
 // The ERP still has the units of an order that a shop has shipped, and has reserved them.
 #[test]
 fn a_shipment_that_the_erp_lacks_is_deducted_once() {
-    let mut erp = Warehouse::of_release_0_4();
+    let mut erp = Warehouse::compared();
     erp.play("sale MUG 3").play("fulfilment MUG 3");
     erp.poll("MUG*20 free=17").poll("MUG*20 free=17").has(17, 17);
     let mut erp = Warehouse::new();
@@ -126,7 +124,7 @@ fn a_receipt_first_fills_the_reservations() {
 
 #[test]
 fn a_surplus_of_the_ledger_is_off_sale_until_a_person_decides() {
-    let mut erp = Warehouse::of_release_0_4();
+    let mut erp = Warehouse::compared();
     erp.play("receipt MUG 5").poll("MUG*20 free=20").poll("MUG*20 free=20").has(25, 20);
     erp.play("overrule erp").poll("MUG*20 free=20").has(25, 25);
 }
@@ -150,7 +148,7 @@ fn blocked_and_incoming_units_end_with_their_product_or_channel() {
 // Two moves of 2.5 take 4 whole units and one more. A shipment of a shop is no rounding error.
 #[test]
 fn parts_of_units_add_up() {
-    let mut erp = Warehouse::of_release_0_4();
+    let mut erp = Warehouse::compared();
     erp.play("sale MUG 3").play("fulfilment MUG 3");
     for (id, left) in [("M1", 17), ("M2", 15)] {
         let row = format!("MUG*{left} free={left}");
@@ -163,15 +161,15 @@ fn parts_of_units_add_up() {
 #[test]
 fn purchase_orders_are_incoming_until_they_arrive_or_end() {
     let ordered = "MUG*20 free=20 due:M1=PO*30";
-    let mut erp = Warehouse::of_release_0_4();
+    let mut erp = Warehouse::compared();
     erp.play("incoming MUG 7").poll(ordered).expects(37);
     erp.moved("M1", "receipt", 20, "ref=PO").has(40, 40).expects(17);
     erp.poll("MUG*40 free=40 due:M2=PO*10").expects(17).poll("MUG*40 free=40").expects(7);
     // A poll that was read before the receipt must not announce its units again.
-    let mut erp = Warehouse::of_release_0_4();
+    let mut erp = Warehouse::compared();
     erp.poll(ordered).moved("M1", "receipt", 30, "ref=PO").poll(ordered).expects(0);
     // One that was read after it must not uncover pre-orders.
-    let mut erp = Warehouse::of_release_0_4();
+    let mut erp = Warehouse::compared();
     erp.poll(ordered).poll("MUG*50 free=50").expects(30).moved("M1", "receipt", 30, "ref=PO");
     erp.has(50, 50).expects(0);
 }

@@ -16,7 +16,6 @@ mod edits;
 mod evidence;
 mod exposure;
 mod first_counts;
-mod formats;
 mod fractions;
 mod free_stock;
 mod kit_shares;

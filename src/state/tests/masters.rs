@@ -4,7 +4,7 @@ use proptest::prelude::*;
 
 use crate::common::erp::one_sided;
 use crate::common::{cases, counted};
-use crate::free_stock::Warehouse;
+use crate::free_stock::{MASTER, Warehouse};
 
 const DELIVERY: &str = "sale stockraft/shop/1 NOW delivery of=1 from=shop L1=MUG*3";
 const COPY: &str = "sale S1 NOW marked of=1 ordered:MUG*3 L1=MUG*3";
@@ -166,9 +166,9 @@ fn a_shipment_that_never_reaches_the_erp_ends_with_a_count_or_a_decision() {
 }
 
 #[test]
-fn the_upgrade_keeps_rejections_and_shipments_and_lists_what_it_replaces() {
+fn a_new_master_keeps_rejections_and_shipments_and_lists_what_it_replaces() {
     let disputed = |commands: &[&str]| {
-        let mut erp = Warehouse::of_release_0_4();
+        let mut erp = Warehouse::compared();
         for command in commands {
             erp.play(command);
         }
@@ -176,20 +176,20 @@ fn the_upgrade_keeps_rejections_and_shipments_and_lists_what_it_replaces() {
         erp
     };
     let (row, received) = ("MUG*20 free=20", ["receipt MUG 5"]);
-    disputed(&received).play("upgrade").poll(row).has(20, 20).lists(&[-5]);
-    disputed(&received).decide("reject").play("upgrade").poll(row).has(25, 25).lists(&[-5]);
-    disputed(&["sale MUG 3", "fulfilment MUG 3"]).play("upgrade").poll(row).has(17, 17).lists(&[]);
+    disputed(&received).play(MASTER).poll(row).has(20, 20).lists(&[-5]);
+    disputed(&received).decide("reject").play(MASTER).poll(row).has(25, 25).lists(&[-5]);
+    disputed(&["sale MUG 3", "fulfilment MUG 3"]).play(MASTER).poll(row).has(17, 17).lists(&[]);
     let came_back = ["wait 1m", "sale MUG 3", "fulfilment MUG 3", "receipt MUG 3"];
-    disputed(&came_back).play("upgrade").poll(row).has(20, 20).lists(&[]);
+    disputed(&came_back).play(MASTER).poll(row).has(20, 20).lists(&[]);
 }
 
 // They went back on sale until their delivery existed, or stayed deducted after the ERP had shipped them too.
 #[test]
-fn a_shipment_that_is_pending_at_the_upgrade_counts_once() {
+fn a_shipment_that_is_pending_when_an_erp_becomes_master_counts_once() {
     for (copy, delivers) in [(DELIVERY, true), (COPY, false)] {
-        // The ERP gets the order before the shipment, before the upgrade, after it, or only as a shipped one.
+        // The ERP gets the order before the shipment, before it becomes the master, after that, or only as a shipped one.
         for arrival in 0..4 {
-            let mut erp = Warehouse::of_release_0_4();
+            let mut erp = Warehouse::compared();
             if delivers {
                 erp.tell("erp", "delivers");
             }
@@ -201,7 +201,7 @@ fn a_shipment_that_is_pending_at_the_upgrade_counts_once() {
             };
             step(erp.tell("shop", "order 1 NOW L1=MUG*3"), 0);
             step(erp.tell("shop", "order 1 NOW L1=MUG*3+shipped:3"), 1);
-            erp.play("upgrade").poll(if arrival > 1 { "MUG*20 free=20" } else { "MUG*20 free=17" });
+            erp.play(MASTER).poll(if arrival > 1 { "MUG*20 free=20" } else { "MUG*20 free=17" });
             step(erp.has(17, 17).lists(&[]), 2);
             erp.has(17, 17).tell("erp", &format!("{copy} out:M1=L1*3"));
             erp.poll("MUG*17 free=17").has(17, 17).lists(&[]);
@@ -211,20 +211,20 @@ fn a_shipment_that_is_pending_at_the_upgrade_counts_once() {
 
 // A pending shipment hid a decrease, or a part of it.
 #[test]
-fn the_upgrade_makes_the_previewed_change_beside_a_pending_shipment() {
+fn a_new_master_makes_the_previewed_change_beside_a_pending_shipment() {
     for (in_erp, change) in [(20_i64, None), (22, Some(2_i64)), (18, Some(-2)), (15, Some(-5))] {
         for (fact, demand) in [("delivers", 0_i64), (COPY, 3)] {
-            let mut erp = Warehouse::of_release_0_4();
+            let mut erp = Warehouse::compared();
             let row = format!("MUG*{in_erp} free={}", in_erp - demand);
             if demand == 0 {
                 erp.tell("erp", fact).tell("shop", "order 1 NOW L1=MUG*3");
             } else {
                 erp.tell("shop", "order 1 NOW L1=MUG*3").tell("erp", fact);
             }
-            erp.tell("shop", "order 1 NOW L1=MUG*3+shipped:3").poll(&row);
+            erp.tell("shop", "order 1 NOW L1=MUG*3+shipped:3").poll(&row).play(MASTER);
             assert_eq!(erp.0.state.first_reading_change("MUG", "main"), change, "{fact}: {row}");
             let units = 17 + change.unwrap_or(0);
-            erp.play("upgrade").poll(&row).has(units, units);
+            erp.poll(&row).has(units, units);
             assert_eq!(erp.0.state.first_reading_change("MUG", "main"), None);
         }
     }

@@ -92,7 +92,7 @@ impl LedgerCopy {
 
 /// Replays the log of a node, and compares a copy from its messages with the ledger after each command.
 fn check(node: Node) {
-    let (mut replica, mut copy) = (State::for_replay(), LedgerCopy::default());
+    let (mut replica, mut copy) = (State::current(), LedgerCopy::default());
     let mut sequences = [0_u64; 2];
     for (stamp, command) in node.log {
         for message in published(replica.apply(stamp, command).1) {
@@ -153,10 +153,4 @@ fn a_full_topic_stays_bounded_and_leaves_a_gap() {
     send(&mut node, STOCK_TOPIC, lease);
     assert!(adjust(&mut node, 1).is_empty(), "the leased message fills the topic");
     assert_eq!(adjust(&mut with_topics(node, 9), 1), [5]);
-}
-
-// A node of 0.4 publishes nothing, so the replicas would differ.
-#[test]
-fn nothing_is_published_before_the_switch() {
-    assert!(adjust(&mut with_topics(Node::of_release("0.4"), 9), 1).is_empty());
 }

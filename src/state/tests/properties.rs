@@ -1,5 +1,6 @@
 //! Properties of any commands in any order.
 
+use serde::de::value::{Error, StrDeserializer};
 use state::skus::SkuEdit;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -377,8 +378,14 @@ proptest! {
 #[test]
 fn each_generated_command_and_fact_is_accepted_at_times() {
     fn names<T: serde::de::DeserializeOwned>() -> BTreeSet<String> {
-        let marked = crate::formats::variants::<T>();
-        marked.iter().map(|name| name.rsplit(' ').next().unwrap().into()).collect()
+        // The error about an unknown variant lists all variants, with the marks of their formats.
+        let error = T::deserialize(StrDeserializer::<Error>::new("?")).err().unwrap().to_string();
+        error
+            .split('`')
+            .skip(3)
+            .step_by(2)
+            .map(|name| name.rsplit(' ').next().unwrap().into())
+            .collect()
     }
     fn name(value: &impl std::fmt::Debug) -> String {
         format!("{value:?}").chars().take_while(char::is_ascii_alphabetic).collect()

@@ -1,8 +1,9 @@
 //! Promise: the removal of a shop ends, and the habits of `WooCommerce` leave nothing wrong behind.
 
 use state::limits::WALKED_SKUS_MAX;
+use state::links::names::SpacedSku;
 
-use crate::scripts::played;
+use crate::scripts::{continued, played};
 use crate::shipments::story;
 
 fn has_woo(text: &str) -> bool {
@@ -18,16 +19,11 @@ fn a_removal_lowers_an_uncounted_listing() {
     assert_eq!(kept.state.data().allocation("woo", "NEW").unwrap().desired, 10);
 }
 
-// A shop that no longer responds may still sell. Logs of release 0.4 must replay with its time limit.
+// A shop that no longer responds may still sell.
 #[test]
-fn only_release_0_4_ends_a_removal_a_day_after_its_last_progress() {
+fn the_removal_of_a_shop_has_no_time_limit() {
     let slow = "channel woo main; stocked C 5 woo; stocked D 5 woo; remove woo; wait 1000m; sync woo C 5; wait 1000m";
     assert!(has_woo(&format!("{slow}; wait 500m")));
-    for (wait, stays) in [("1m", true), ("500m", false)] {
-        let script = format!("rules 0.4; {slow}; wait {wait}");
-        let node = played(script.split("; ").map(String::from));
-        assert_eq!(node.state.data().channels.contains_key("woo"), stays);
-    }
 }
 
 // The listings that the first step of the removal had not reached could still be set to 0.
@@ -52,21 +48,28 @@ fn a_sale_below_zero_is_overwritten_unless_units_are_owed() {
     }
 }
 
-// After the upgrade, the shop's sales would come off another SKU than before.
+// Release 0.3 took the entities for a part of the SKU. The shop's sales would come off another SKU than before.
 #[test]
 fn a_sku_that_was_stored_with_entities_keeps_its_sales() {
     let [old, new] =
         ["deliver shop a\nproduct P v1 1=S&amp;P", "deliver shop b\nproduct P v2 1=S&P"];
-    for (steps, sku, doubts) in [
-        (&["upgrade"][..], "S&amp;P", 0),
-        (&[old, "upgrade", new], "S&amp;P", 0),
-        (&[old, "upgrade", new, "rename S&amp;P S&P"], "S&P", 0),
-        (&[old, "receipt S&P 5", "upgrade", new], "S&amp;P", 1),
+    for (before, after, sku, doubts) in [
+        (&[][..], &[][..], "S&amp;P", 0),
+        (&[old], &[new], "S&amp;P", 0),
+        (&[old], &[new, "rename S&amp;P S&P"], "S&P", 0),
+        (&[old, "receipt S&P 5"], &[new], "S&amp;P", 1),
     ] {
-        let before = ["rules 0.3", "channel shop main", "receipt S&amp;P 5"];
-        let all = [&before, steps, &["deliver shop c\norder 1 v3 L=S&P?1*2"]].concat();
-        let state = played(all.into_iter().map(String::from)).state;
-        assert_eq!(state.data().level(sku, "main").unwrap().committed, 2, "{steps:?}");
-        assert_eq!(state.catalogue_counts("shop").unlinked, doubts, "{steps:?}");
+        let steps = [&["channel shop main", "receipt S&amp;P 5"], before].concat();
+        let mut node = played(steps.into_iter().map(String::from));
+        node.edit_data(|data| {
+            if data.stock.get("S&P").is_none() {
+                let spaced = SpacedSku { sku: "S&amp;P".into(), has_twin: false };
+                data.names.spaced.insert("S&P".into(), spaced);
+            }
+        });
+        let steps = [after, &["deliver shop c\norder 1 v3 L=S&P?1*2"]].concat();
+        let state = continued(node, steps.into_iter().map(String::from)).state;
+        assert_eq!(state.data().level(sku, "main").unwrap().committed, 2, "{before:?} {after:?}");
+        assert_eq!(state.catalogue_counts("shop").unlinked, doubts, "{before:?} {after:?}");
     }
 }

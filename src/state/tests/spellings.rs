@@ -3,7 +3,6 @@
 use state::allocation::{Mode, Policy};
 use state::command::{Command, MovementRequest};
 use state::ledger::MovementKind::Receipt;
-use state::machine::versions;
 
 use crate::common::{
     Node, START, definition, delivery, image, map, movements, policy, put_policies, request,
@@ -51,21 +50,22 @@ fn requests_settings_and_orders_find_the_first_spelling() {
     }
 }
 
-// If one stood for the other, its stock could no longer be reached.
+// Release 0.3 could store both. If one stood for the other, its stock could no longer be reached.
 #[test]
-fn two_spellings_of_an_older_release_stay_apart_and_are_reported() {
-    let mut node = Node::of_release("0.3");
-    node.apply(movements(vec![receipt(0), receipt(1)]));
-    node.apply(Command::UseVersion(versions::LATEST_KNOWN));
+fn two_stored_spellings_stay_apart() {
+    let mut node = Node { now: START, ..Node::default() };
+    node.apply(movements(vec![receipt(0)]));
+    node.edit_data(|data| {
+        data.names.skus.add(SKUS[1]);
+        data.names.locations.add(LOCATIONS[1]);
+    });
+    node.apply(movements(vec![receipt(1)]));
     let data = node.state.data();
     for form in 0..2 {
         assert_eq!(data.sku_named(SKUS[form]), SKUS[form]);
         assert_eq!(data.available(SKUS[form], data.location_named(LOCATIONS[form])), 5);
     }
     assert!(SKUS[..2].contains(&data.sku_named(SKUS[2])));
-    let mut notices =
-        data.notices.entries().iter().map(|(_, notice)| crate::common::told::noticed(notice));
-    assert!(notices.any(|notice| notice.contains("is a twin of")));
 }
 
 // The safety stock of a whole range would be on sale, because its files and its policy were typed on different systems.
@@ -74,24 +74,18 @@ fn a_pattern_matches_each_spelling() {
     for (form, pattern) in
         [(0, "E\u{301}T*"), (1, "\u{c9}T*"), (1, "?T?"), (1, "E*"), (2, "*T\u{c9}")]
     {
-        for is_upgraded in [false, true] {
-            let mut node = Node { now: START, ..Node::default() };
-            if is_upgraded {
-                node = Node::of_release("0.3");
-            }
-            let definition = definition(LOCATIONS[form]);
-            node.apply(Command::PutChannel { name: "shop".into(), definition });
-            node.apply(movements(vec![receipt(form)]));
-            node.apply(map(SKUS[form], &["shop"]));
-            node.apply(put_policies(vec![Policy {
-                sku: pattern.into(),
-                ..policy(Mode::Split, &[], &[("shop", 1)])
-            }]));
-            node.apply(Command::UseVersion(versions::LATEST_KNOWN));
-            node.check().unwrap();
-            let allocation = node.state.data().allocation("shop", SKUS[form]).unwrap();
-            assert_eq!(allocation.available_to_sell, 4, "{pattern}");
-        }
+        let mut node = Node { now: START, ..Node::default() };
+        let definition = definition(LOCATIONS[form]);
+        node.apply(Command::PutChannel { name: "shop".into(), definition });
+        node.apply(movements(vec![receipt(form)]));
+        node.apply(map(SKUS[form], &["shop"]));
+        node.apply(put_policies(vec![Policy {
+            sku: pattern.into(),
+            ..policy(Mode::Split, &[], &[("shop", 1)])
+        }]));
+        node.check().unwrap();
+        let allocation = node.state.data().allocation("shop", SKUS[form]).unwrap();
+        assert_eq!(allocation.available_to_sell, 4, "{pattern}");
     }
 }
 

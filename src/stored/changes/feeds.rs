@@ -20,7 +20,7 @@ use crate::{Key, Millis};
 pub enum FeedSource {
     /// They are sent to an address with a secret, of which this is the SHA-256.
     Upload([u8; 32]),
-    /// The leader fetches them from this URL. It seals the URL once all members can open it.
+    /// The leader fetches them from this URL. It seals the URL.
     Url(String),
     /// The leader fetches them from an encrypted URL.
     #[serde(rename = "since 4: SealedUrl")]

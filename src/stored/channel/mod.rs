@@ -364,6 +364,18 @@ impl Channel {
     pub fn is_left_alone(&self) -> bool {
         self.leaving.is_some_and(|leaving| leaving.is_abandoned && leaving.progressed.is_some())
     }
+
+    /// The time at which a stalled removal ends. That of a shop never does, because its units would go on sale elsewhere.
+    #[must_use]
+    pub fn removal_deadline(&self) -> Option<Millis> {
+        if self.keeps_missing() { None } else { self.leaving?.deadline() }
+    }
+
+    /// Returns true if its missing units end only by evidence. Nobody buys from an ERP.
+    #[must_use]
+    pub fn keeps_missing(&self) -> bool {
+        !self.definition.shows_on_hand()
+    }
 }
 
 /// The time for which a channel sells nothing.

@@ -218,9 +218,9 @@ pub enum Command {
         /// True if the channel is right, so that the ledger follows it.
         accept: bool,
     },
-    /// A node reports the latest version of commands that it knows; see [`versions`](crate::machine::versions).
+    /// Does nothing; earlier formats store it.
     ReportVersion { node: NodeId, version: u32 },
-    /// All members know this version of commands, so it may be used from now on.
+    /// Does nothing; earlier formats store it.
     UseVersion(u32),
     /// Assigns places of a channel to locations of the ledger. Other places stay as they are.
     PutPlaces {

@@ -54,10 +54,3 @@ impl Level {
         self.put_counts(counts);
     }
 }
-
-impl Level {
-    /// Merges the counts of two levels. Only a movement from before both counts is in their sum.
-    pub fn keep_older_count(&mut self, other: &Self) {
-        self.count = self.count.into_iter().chain(other.count).min_by_key(|count| count.at);
-    }
-}

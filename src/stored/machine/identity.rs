@@ -10,12 +10,12 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Millis, NodeId, limits};
+use crate::{Millis, NodeId};
 
 /// The identity of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterIdentity {
-    /// A random id; `None` until a leader of release 0.4 has chosen one.
+    /// A random id; `None` until a leader has chosen one.
     pub id: Option<[u8; 16]>,
     /// The id of the cluster from whose backup this one was restored.
     pub restored_from: Option<[u8; 16]>,
@@ -48,12 +48,4 @@ pub struct Restored {
     pub at: Millis,
     /// The channels that have not listed their orders since.
     pub awaited: BTreeSet<String>,
-}
-
-impl Restored {
-    /// When raises stop waiting for channels that do not answer, under the rules before release 0.5.
-    #[must_use]
-    pub const fn waits_until(&self) -> Millis {
-        self.at + limits::UNEXPLAINED_KEEP_MS
-    }
 }

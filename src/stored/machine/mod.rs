@@ -5,7 +5,7 @@
 //! | `answers` | responses, by idempotency key |
 //! | `tables`, `summaries` | the usage of tables, and summaries of evicted entries |
 //! | `identity`, `trust` | the id of the cluster, its invitations and its key rotation |
-//! | `versions` | releases and command versions |
+//! | `versions` | the version of the rules that wrote a state |
 
 pub mod answers;
 pub mod identity;

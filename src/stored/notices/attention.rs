@@ -95,7 +95,7 @@ pub struct ReportedError {
     pub reason: String,
     /// When the node first saw it.
     pub since: Millis,
-    /// `None` if it is not listed, or if it was reported before the switch to release 0.4.
+    /// `None` if it is not listed, or if release 0.3 reported it.
     #[serde(with = "formats::since_4")]
     pub code: Option<NodeErrorCode>,
 }

@@ -54,7 +54,7 @@ pub enum NoticeEvent {
     /// The file of a feed is held, or cannot be had. The notice has no SKU.
     #[serde(rename = "since 3: Feed")]
     Feed { feed: String, reason: String },
-    /// The SKU differs from this other one only by spaces around it.
+    /// The SKU differs from this other one only by spaces around it. Only earlier releases give this notice.
     #[serde(rename = "since 3: Twin")]
     Twin(String),
     /// A listing of the SKU now has the text or the barcode of another SKU.

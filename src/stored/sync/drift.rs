@@ -130,7 +130,7 @@ pub struct Drifts {
     pub by_listing: Expiring<ListingId, Drift>,
     /// The highest drift number assigned so far.
     last: u64,
-    /// True if no limit drops a drift that withholds units. False under the rules before release 0.5.
+    /// True if no limit drops a drift that withholds units. See [`keep_withheld`](Self::keep_withheld).
     #[serde(with = "formats::since_5")]
     keeps_withheld: bool,
     /// The SKUs of dropped drifts that withheld or kept units. Empty between two commands.
@@ -195,7 +195,7 @@ impl Drifts {
         self.by_listing.remove(id);
     }
 
-    /// Records another difference of an ERP, or of any listing before release 0.4. A difference with the same sign
+    /// Records another difference of an ERP. A difference with the same sign
     /// replaces the last one. One with the other sign is added, because missing units have reappeared.
     pub fn record(&mut self, id: &ListingId, units: i64, since: Millis) {
         let before = self.by_listing.get(id).map_or(0, |drift| drift.units);

@@ -23,8 +23,7 @@ pub use stock::{FreeStock, OnHand, OpenMove, OrderedAmount};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "the names say it")]
 pub enum ErpFact {
-    /// The image of an order that is [marked](ErpOrigin) as a copy. It is no
-    /// [`Fact::Image`](crate::fact::Fact::Image), because release 0.2 would take that for a sale.
+    /// The image of an order that is [marked](ErpOrigin) as a copy.
     Copy {
         /// The ERP's id of the order.
         order: String,

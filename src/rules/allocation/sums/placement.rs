@@ -223,10 +223,7 @@ impl Placements {
             for (locations, units) in claim.iter().flat_map(|claim| &claim.taken) {
                 network.release(locations, units * each.ticks());
             }
-            if !data.before_0_5() {
-                excess =
-                    excess.max((network.lacking_at(sources) + each.ticks() - 1) / each.ticks());
-            }
+            excess = excess.max((network.lacking_at(sources) + each.ticks() - 1) / each.ticks());
             others.networks.insert(part.clone(), network);
         }
         let placed = if data.kits.components(sku).is_some() {

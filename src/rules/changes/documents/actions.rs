@@ -188,9 +188,6 @@ impl Data {
 impl Engine {
     /// Carries out an action, and replies with its change. A repeated request gets the same reply.
     pub(crate) fn act_on_document(&mut self, work: &mut Work, command: &DocumentCommand) -> Reply {
-        if self.before_0_5() {
-            return Reply::Rejected("not all nodes know documents yet".into());
-        }
         let mut changes = self.data.changes.by_id().iter();
         if let Some((id, _)) = changes.rfind(|(_, change)| change.header.digest == command.digest) {
             return Reply::Begun { change: *id };
@@ -239,7 +236,7 @@ impl Engine {
         Reply::Begun { change }
     }
 
-    /// Stores the origins of a reference of release 0.4. Its version stays, because its units do.
+    /// Stores the origins of an unclassified reference. Its version stays, because its units do.
     pub(crate) fn classify_document(&mut self, reference: &str, departures: &[LineDeparture]) {
         let stored = self.data.changes_mut().documents.get_mut(reference);
         let Some(document) = stored.filter(|document| document.is_unclassified) else { return };
@@ -300,7 +297,7 @@ impl Engine {
             }
             undo.recalled.push(sent);
         }
-        rows.extend(self.rows_of_movements(work, first, None));
+        rows.extend(Self::rows_of_movements(work, first, None));
         outcome
     }
 }

@@ -6,14 +6,11 @@
 
 mod actions;
 
-use alloc::borrow::Cow;
-use alloc::collections::BTreeMap;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use super::Receipt;
 use super::undo::{Moved, UndoRow};
-use super::{ChangeKind, Receipt};
 use crate::Id;
 use crate::command::MovementRequest;
 use crate::ledger::{Booker, MovementKind, MovementRejection};
@@ -79,72 +76,23 @@ impl<'a> DocumentReader<'a> {
 }
 
 impl Data {
-    /// The documents. Before release 0.5, they are derived from the receipts and from all levels.
-    #[must_use]
-    pub fn documents(&self) -> Cow<'_, Documents> {
-        if self.before_0_5() {
-            return Cow::Owned(self.documents_of_references());
-        }
-        Cow::Borrowed(&self.changes.documents)
-    }
-
-    fn documents_of_references(&self) -> Documents {
-        let mut all: BTreeMap<Id, Document> = BTreeMap::new();
-        for (id, change) in self.changes.by_id() {
-            if let [reference] = change.header.references.as_slice()
-                && change.header.kind == ChangeKind::Receipt
-                && change.undo.is_none()
-            {
-                let document = all.entry(reference.as_str().into()).or_default();
-                document.header.terms.clone_from(&change.header.terms);
-                (document.version, document.updated_at) = (*id, change.at);
-            }
-        }
-        for (sku, stock) in self.stock.iter() {
-            for (location, level) in stock.levels.iter() {
-                for (reference, units) in &level.incoming {
-                    let document = all.entry(reference.clone()).or_default();
-                    document.line_mut(sku, &location).has_orders = true;
-                    document.open = document.open.saturating_add(*units);
-                    document.updated_at = self.now;
-                    if let Some(erp) = &level.erp
-                        && erp.free.incoming.iter().any(|open| open.reference == *reference)
-                    {
-                        document.channel = Some(erp.channel.clone());
-                    }
-                    document.is_unclassified =
-                        document.header.terms.supplier.is_none() && document.channel.is_none();
-                }
-            }
-        }
-        let mut documents = Documents::default();
-        for (reference, mut document) in all {
-            for (sku, location) in self.receipt(&reference).unwrap_or_default().lines.keys() {
-                document.line_mut(sku, location);
-            }
-            let until = document.retained_until(self.now);
-            documents.insert(reference, Arc::new(document), until, usize::MAX);
-        }
-        documents
-    }
-
     /// Returns true if a SKU was transferred under a reference. Unrelated movements share the empty one.
     pub(super) fn is_transferred(&self, reference: &str, sku: &str) -> bool {
         let Some(document) = self.changes.documents.get(reference) else { return false };
         !reference.is_empty() && document.lines_of(sku).any(|(_, line)| line.origin.is_some())
     }
 
-    /// Returns true if a SKU was transferred under a reference, or may have been before release 0.5.
+    /// Returns true if a SKU was transferred under a reference, or if the reference is unclassified.
     pub(crate) fn may_be_transferred(&self, reference: &str, sku: &str) -> bool {
         self.is_transferred(reference, sku)
             || self.changes.documents.get(reference).is_some_and(|old| old.is_unclassified)
     }
 
-    /// Returns true if any line of a reference may be a transfer. Before release 0.5, only the history tells.
+    /// Returns true if any line of a reference may be a transfer.
     #[must_use]
     pub fn may_have_transfer(&self, reference: &str) -> bool {
         let document = self.changes.documents.get(reference);
-        self.before_0_5() || document.is_some_and(|one| one.origin.is_some() || one.is_unclassified)
+        document.is_some_and(|one| one.origin.is_some() || one.is_unclassified)
     }
 
     /// The incoming units of a SKU under a reference, at all locations.
@@ -164,7 +112,7 @@ impl Data {
         use MovementKind::{Incoming, Transfer};
         let (sku, reference) = (&request.sku, request.reference.as_deref().unwrap_or_default());
         let adds = matches!(request.kind, Incoming | MovementKind::Receipt) && request.quantity > 0;
-        if self.before_0_5() || reference.is_empty() || !adds {
+        if reference.is_empty() || !adds {
             return Ok(());
         }
         let related = earlier
@@ -208,12 +156,6 @@ impl Data {
 }
 
 impl Engine {
-    /// Turns the references of release 0.4 into documents.
-    pub(crate) fn migrate_references(&mut self) {
-        let documents = self.data.documents_of_references();
-        self.data.changes_mut().documents = documents;
-    }
-
     /// Updates the documents with a command's movements, from position `first` on.
     pub(crate) fn update_documents(&mut self, work: &Work, first: usize) {
         for movement in work.effects.movements.iter().skip(first) {
@@ -226,7 +168,7 @@ impl Engine {
             let reference = movement.reference.as_deref().unwrap_or_default();
             let is_unrelated = more == 0
                 && (reference.is_empty() || self.data.changes.documents.get(reference).is_none());
-            if self.before_0_5() || is_unrelated || is_of_merge(movement) {
+            if is_unrelated || is_of_merge(movement) {
                 continue;
             }
             let channel = match &movement.recorded_by {
@@ -296,7 +238,7 @@ impl Engine {
     /// Notes that an undo has returned units of a transfer to their origin.
     pub(super) fn undo_departure(&mut self, work: &Work, moved: &Moved, units: i64) {
         let Some(destination) = &moved.to_location else { return };
-        if self.before_0_5() || moved.kind != MovementKind::Transfer || units == 0 {
+        if moved.kind != MovementKind::Transfer || units == 0 {
             return;
         }
         let reference = moved.reference.as_deref().unwrap_or_default();

@@ -9,7 +9,7 @@ use alloc::string::ToString;
 use super::{CatalogueEntry, EntrySet, Hindrance, Presence};
 use crate::Id;
 use crate::links::names::ItemId;
-use crate::links::names::entities::decoded;
+use crate::links::names::decoded;
 use crate::machine::{Engine, Work};
 use crate::notices::NoticeEvent;
 
@@ -36,7 +36,7 @@ impl Engine {
         [before, entry]: [&CatalogueEntry; 2],
         sku: Id,
     ) -> Option<Id> {
-        if before.text().is_some_and(|old| self.is_decoded(old, entry)) {
+        if before.text().is_some_and(|old| is_decoded(old, entry)) {
             return Some(sku);
         }
         let (is_renamed, named) = (before.text() != entry.text(), self.data.sku_of_text(entry));
@@ -66,16 +66,6 @@ impl Engine {
         Some(if is_taken { sku } else { other })
     }
 
-    /// Returns true if an entry's SKU is the old one with its HTML entities decoded.
-    fn is_decoded(&self, old: &str, entry: &CatalogueEntry) -> bool {
-        if self.before_0_4() {
-            return false;
-        }
-        old.contains('&')
-            && Some(old) != entry.text()
-            && Some(decoded(old).as_str()) == entry.text()
-    }
-
     /// Returns the reason why a person should look at an automatic link.
     pub(super) fn check_link(
         &self,
@@ -91,4 +81,9 @@ impl Engine {
             Ok(())
         }
     }
+}
+
+/// Returns true if an entry's SKU is the old one with its HTML entities decoded.
+fn is_decoded(old: &str, entry: &CatalogueEntry) -> bool {
+    old.contains('&') && Some(old) != entry.text() && Some(decoded(old).as_str()) == entry.text()
 }

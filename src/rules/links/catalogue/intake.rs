@@ -35,9 +35,6 @@ impl Engine {
         channel: &str,
         fact: &CatalogueFact,
     ) -> Result<(), &'static str> {
-        if self.before_0_3() {
-            return Ok(());
-        }
         match fact {
             CatalogueFact::Changed(product) => {
                 return self.take_products(
@@ -152,7 +149,7 @@ impl Engine {
         entry: &CatalogueEntry,
         quantity: i64,
     ) {
-        if self.before_0_5() || entry.item.tracking == Some(Tracking::Marketplace) {
+        if entry.item.tracking == Some(Tracking::Marketplace) {
             return;
         }
         let mut listings = self.data.linked_listings(channel, &entry.item.spec);
@@ -218,24 +215,13 @@ impl Engine {
         }
         // A report of all listings has no time, and may be from before a change of who fulfils this one.
         let is_undated = source == Source::Page && product.version == 0 && entry.version > 0;
-        let is_switched = self.switches_fulfiller(&entry.item, item);
+        let is_switched = switches_fulfiller(&entry.item, item);
         if is_undated && is_switched && !is_deleted {
             self.want(&key.channel, &key.id);
             return None;
         }
         let version = entry.version.max(product.version);
         Some(CatalogueEntry { version, ..entry.merged(product, item) })
-    }
-
-    /// Returns true if the marketplace begins or ceases to fulfil an item.
-    fn switches_fulfiller(&self, old: &CatalogueItem, new: &CatalogueItem) -> bool {
-        if self.before_0_4() {
-            return false;
-        }
-        let trackings = old.tracking.as_ref().zip(new.tracking.as_ref());
-        trackings.is_some_and(|(old, new)| {
-            (*old == Tracking::Marketplace) != (*new == Tracking::Marketplace)
-        })
     }
 
     /// Has the listings fetched that a product leaves out. If it leaves out itself, only its variations have stock now.
@@ -290,9 +276,6 @@ impl Engine {
         entry: &CatalogueEntry,
         now: Millis,
     ) {
-        if self.before_0_4() {
-            return;
-        }
         self.catalogue_mut(channel).last_deletion = now;
         if let Some(product) = entry.product.as_deref().filter(|product| *product != id.as_str()) {
             self.want(channel, product);
@@ -328,4 +311,12 @@ impl Engine {
             self.catalogue.renamed.extend(twins);
         }
     }
+}
+
+/// Returns true if the marketplace begins or ceases to fulfil an item.
+fn switches_fulfiller(old: &CatalogueItem, new: &CatalogueItem) -> bool {
+    let trackings = old.tracking.as_ref().zip(new.tracking.as_ref());
+    trackings.is_some_and(|(old, new)| {
+        (*old == Tracking::Marketplace) != (*new == Tracking::Marketplace)
+    })
 }

@@ -203,9 +203,6 @@ impl Engine {
 
     /// Counts the SKU that a link has just created, if it has.
     fn count_created_sku(&mut self, channel: &str, skus_before: usize) {
-        if self.before_0_5() {
-            return;
-        }
         if self.data.stock.len() > skus_before {
             self.catalogue_mut(channel).created_skus += 1;
         }
@@ -293,9 +290,6 @@ impl Engine {
 
     /// Returns true for a kit in an ERP, which keeps only the stock of the components.
     fn is_erp_kit(&self, channel: &str, sku: &str) -> bool {
-        if self.before_0_4() {
-            return false;
-        }
         self.data.shows_on_hand(channel) && self.data.kits.components(sku).is_some()
     }
 
@@ -309,9 +303,6 @@ impl Engine {
 
     /// Flags an entry for a person's review, because an undo ends its link.
     pub(crate) fn record_undone(&mut self, key: &ItemId) {
-        if self.before_0_4() {
-            return;
-        }
         if let Some(entry) = self.data.catalogues.entries.get(key).map(Packed::get) {
             self.put_entry(key, Some(&CatalogueEntry { is_undone: true, ..entry }));
         }

@@ -115,11 +115,11 @@ impl Engine {
         } else if deleted.iter().any(is_excluded) {
             return Err(Hindrance::Successor);
         }
-        self.retain_last_deleted(&mut deleted, sku_of)?;
+        retain_last_deleted(&mut deleted, sku_of)?;
         let mut previous = deleted.into_iter().filter_map(sku_of);
         // With stock, the successor of an archived product may be other goods.
         let is_empty = entry.item.quantity.is_some_and(|units| units <= 0);
-        let stays_archived = |sku: &str| is_empty && self.passes_on_archived(sku);
+        let stays_archived = |sku: &str| is_empty && self.data.is_archived(sku);
         let previous = previous.next().filter(|first| {
             previous.all(|other| other == *first)
                 && (data.is_on_sale(first) || stays_archived(first))
@@ -128,38 +128,6 @@ impl Engine {
         let is_untracked = entry.item.tracking == Some(Tracking::Untracked);
         let is_named = data.is_established(own) || is_untracked && data.is_on_sale(own);
         Ok(previous.or_else(|| is_named.then(|| own.into())))
-    }
-
-    /// Keeps the linked listings that were deleted last. Fails if they had different SKUs.
-    fn retain_last_deleted(
-        &self,
-        deleted: &mut Vec<&CatalogueEntry>,
-        sku_of: impl Fn(&CatalogueEntry) -> Option<Id>,
-    ) -> Result<(), Hindrance> {
-        if self.before_0_4() {
-            return Ok(());
-        }
-        // A person may have linked the last of them to other goods than its predecessors had.
-        let deleted_at = |twin: &CatalogueEntry| match twin.presence {
-            Presence::Deleted(at) => at,
-            Presence::Listed | Presence::Unreported => 0,
-        };
-        deleted.retain(|twin| sku_of(twin).is_some());
-        let last = deleted.iter().copied().map(deleted_at).max();
-        deleted.retain(|twin| Some(deleted_at(twin)) == last);
-        if deleted.iter().zip(deleted.iter().skip(1)).any(|(one, next)| sku_of(one) != sku_of(next))
-        {
-            return Err(Hindrance::SharedSku);
-        }
-        Ok(())
-    }
-
-    /// Returns true if a SKU is archived, so that only a successor without stock gets it.
-    fn passes_on_archived(&self, sku: &str) -> bool {
-        if self.before_0_4() {
-            return false;
-        }
-        self.data.is_archived(sku)
     }
 
     /// The quantity of a listing. That in its entry may be a day old, so it counts only while the listing is not linked.
@@ -176,9 +144,6 @@ impl Engine {
         entry: &CatalogueEntry,
         twin: &CatalogueEntry,
     ) -> bool {
-        if self.before_0_4() {
-            return false;
-        }
         if !(entry.has_quantity() && twin.has_quantity()) {
             return false;
         }
@@ -196,9 +161,6 @@ impl Engine {
 
     /// Returns true if a listing replaces a deleted one that a person had linked to this SKU.
     pub(super) fn inherits_link(&self, key: &ItemId, entry: &CatalogueEntry, sku: &str) -> bool {
-        if self.before_0_4() {
-            return false;
-        }
         let text = entry.text().filter(|text| *text != sku);
         let twins = text
             .into_iter()
@@ -264,4 +226,23 @@ impl Engine {
         }
         found
     }
+}
+
+/// Keeps the linked listings that were deleted last. Fails if they had different SKUs.
+fn retain_last_deleted(
+    deleted: &mut Vec<&CatalogueEntry>,
+    sku_of: impl Fn(&CatalogueEntry) -> Option<Id>,
+) -> Result<(), Hindrance> {
+    // A person may have linked the last of them to other goods than its predecessors had.
+    let deleted_at = |twin: &CatalogueEntry| match twin.presence {
+        Presence::Deleted(at) => at,
+        Presence::Listed | Presence::Unreported => 0,
+    };
+    deleted.retain(|twin| sku_of(twin).is_some());
+    let last = deleted.iter().copied().map(deleted_at).max();
+    deleted.retain(|twin| Some(deleted_at(twin)) == last);
+    if deleted.iter().zip(deleted.iter().skip(1)).any(|(one, next)| sku_of(one) != sku_of(next)) {
+        return Err(Hindrance::SharedSku);
+    }
+    Ok(())
 }

@@ -82,9 +82,6 @@ impl Engine {
 
     /// Keeps the link of a listing that is about to be removed, unless a person has ended it.
     pub(crate) fn keep_link(&mut self, id: &ListingId) {
-        if self.before_0_3() {
-            return;
-        }
         let listing = self.data.listing_at(id);
         let Some(spec) = listing.filter(|listing| !listing.removing).map(|listing| listing.spec)
         else {

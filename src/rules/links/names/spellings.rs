@@ -2,7 +2,7 @@
 //!
 //! The first spelling is stored, and the others stand for it. So a channel or a script always gets back the name that it wrote.
 
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -13,8 +13,7 @@ use crate::channel::{Channel, Definition};
 use crate::command::{ApiRequest, Command, Fact, Segment};
 use crate::erp::ErpFact;
 use crate::links::names::composed;
-use crate::machine::{Engine, Work};
-use crate::notices::NoticeEvent;
+use crate::machine::Engine;
 
 impl Data {
     /// The stored spelling of a location.
@@ -80,9 +79,6 @@ fn locations_of(definition: &mut Definition) -> impl Iterator<Item = &mut String
 impl Engine {
     /// Gives the SKUs and locations in a command their stored spelling.
     pub(crate) fn respell(&self, command: &mut Command) {
-        if self.before_0_4() {
-            return;
-        }
         let (mut sku, location) =
             (self.data.names.skus.respeller(), self.data.names.locations.respeller());
         command.for_each_sku(&mut sku);
@@ -147,43 +143,21 @@ impl Engine {
     /// Indexes the name of a new SKU.
     pub(crate) fn record_new_sku(&mut self, sku: &str) {
         self.catalogue.add_sku(sku);
-        if self.before_0_4() {
-            return;
-        }
         self.data.names_mut().skus.add(sku);
     }
 
     /// Stores the spelling of a location that has a level.
     pub(crate) fn record_location(&mut self, location: &str) {
-        if self.before_0_4() {
-            return;
-        }
         self.data.names_mut().locations.add(location);
     }
 
     /// Stores the spelling of the locations that the settings name.
     pub(crate) fn record_set_locations(&mut self) {
-        if self.before_0_4() {
-            return;
-        }
         let of_channels = self.data.channels.values().flat_map(Channel::locations);
         let locations: Vec<String> =
             self.data.locations.iter().chain(of_channels).cloned().collect();
         for location in &locations {
             self.data.names_mut().locations.add(location);
-        }
-    }
-
-    /// Stores the spellings of an older release, and gives notice of the SKUs that it has stored twice.
-    pub(crate) fn find_spellings(&mut self, work: &mut Work) {
-        self.record_set_locations();
-        let (stock, names) = (self.data.stock.clone(), self.data.names_mut());
-        for (sku, stock) in stock.iter() {
-            if let Some(other) = names.skus.find(sku) {
-                work.notices.push((sku.to_string(), NoticeEvent::Twin(other.into())));
-            }
-            names.skus.add(sku);
-            stock.levels.texts().for_each(|location| names.locations.add(location));
         }
     }
 }

@@ -64,7 +64,7 @@ impl Engine {
     /// Applies a shop's hold, release or status report. A repeated or outdated request changes
     /// nothing.
     pub fn checkout(&mut self, work: &mut Work, channel: &str, request: &CheckoutRequest) -> Reply {
-        if self.before_0_4() || !self.data.channels.contains_key(channel) {
+        if !self.data.channels.contains_key(channel) {
             return Reply::Rejected("the cluster does not check this channel's checkouts".into());
         }
         let (at, now) = (request.at, work.stamp.now);

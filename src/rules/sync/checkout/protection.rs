@@ -13,11 +13,10 @@ impl Data {
         self.connections.watches.get(channel).map(|watch| watch.checkout).unwrap_or_default()
     }
 
-    /// Returns true if a shop is paired, and has reported neither this version of its plugin nor a later one. Versions
-    /// are unknown before the switch to 0.5.
+    /// Returns true if a shop is paired, and has reported neither this version of its plugin nor a later one.
     #[must_use]
     pub fn has_plugin_before(&self, channel: &str, version: PluginVersion) -> bool {
         let protection = self.protection(channel);
-        !self.before_0_5() && protection.is_active && protection.plugin() < Some(version)
+        protection.is_active && protection.plugin() < Some(version)
     }
 }

@@ -49,7 +49,7 @@ impl Data {
             return Some(0);
         }
         let is_capped = shown(before) == shown(LEVEL_MAX);
-        if self.before_0_5() || is_capped {
+        if is_capped {
             return None;
         }
         let quantity = shown(before).saturating_add(units);
@@ -61,9 +61,6 @@ impl Engine {
     /// The units that a new edit moves besides its own, because its listing does not show them.
     pub(super) fn unshown_units(&self, id: &ListingId, edit: Edit) -> i64 {
         let data = &self.data;
-        if self.before_0_5() {
-            return 0;
-        }
         let Some(listing) = data.listing_at(id) else { return 0 };
         // Earlier edits that still wait have moved their own part.
         let earlier = listing

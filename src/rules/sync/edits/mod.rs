@@ -16,9 +16,7 @@
 //! | `level` | derives the stock level from a typed quantity |
 //! | `recording` | records edits as changes, and takes them back for late orders and receipts |
 //! | `writes` | records the edits that a shop reports with their author, without a reading |
-//! | `legacy` | the rule of release 0.4, for replay |
 
-mod legacy;
 mod level;
 pub(crate) mod recording;
 mod rule;

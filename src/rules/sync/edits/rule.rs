@@ -35,9 +35,6 @@ impl Engine {
         if mode == EditMode::Overwrite || listing.discrepancy.is_uncounted() {
             return self.add_edit_to_drift(work, id, found, false);
         }
-        if self.before_0_5() {
-            return self.evaluate_by_estimate(work, id, listing, found);
-        }
         let found = self.sized_by_balance(id, listing, found);
         let edit = found.doubted(self.reason_to_ask(id, listing, found));
         self.check_size(work, id, edit);

@@ -98,7 +98,7 @@ impl Engine {
     }
 
     fn allows_chance(&self, id: &ListingId) -> bool {
-        !self.before_0_5() && self.data.edit_mode(id.channel()) == EditMode::Accept
+        self.data.edit_mode(id.channel()) == EditMode::Accept
     }
 
     /// Returns true if a listing's waiting edits are all decreases to another shop's number.
@@ -129,7 +129,7 @@ impl Engine {
         let is_retyped = edit.trace().is_some_and(|typed| traces.time_of(typed, now).is_some());
         let is_app = traces.author_of(edit.size(), now) == Some(WriteOrigin::App);
         let is_asked = self.data.drifts.by_listing.get(id).is_some();
-        if is_retyped && (self.before_0_5() || is_asked || is_app) {
+        if is_retyped && (is_asked || is_app) {
             return true;
         }
         let is_alike = |units: i64| units > 0 && (is_retyped || units == edit.size());
@@ -141,9 +141,6 @@ impl Engine {
 
     /// Returns true if the shop may keep a typed number while a person is asked about it.
     pub(super) fn may_stand(&self, id: &ListingId, listing: &Listing, edit: Edit) -> bool {
-        if self.before_0_5() {
-            return false;
-        }
         let Some(channel) = self.data.channels.get(id.channel()) else { return false };
         channel.definition.edit_mode() == EditMode::Accept
             && !edit.is_implausible()
@@ -161,7 +158,7 @@ impl Engine {
 
     /// Remembers a sale in a shop whose plugins can deduct it a second time.
     pub(crate) fn trace_sale(&mut self, id: &ListingId, movement: &NewMovement<'_>) {
-        if self.before_0_5() || movement.kind != MovementKind::Sale {
+        if movement.kind != MovementKind::Sale {
             return;
         }
         let channel = self.data.channels.get(id.channel());
@@ -210,10 +207,8 @@ impl Engine {
                 listing.discrepancy.traces().time_of(Trace::Reported, self.data.now).is_none()
             })
         };
-        if !self.before_0_5() {
-            let is_empty = |listing: Listing| listing.range.shown() <= Some(0);
-            found.retain(|id, _| is_unreported(id) || counted(id).is_some_and(is_empty));
-        }
+        let is_empty = |listing: Listing| listing.range.shown() <= Some(0);
+        found.retain(|id, _| is_unreported(id) || counted(id).is_some_and(is_empty));
         let mut all: Vec<Millis> = found.values().copied().collect();
         found.retain(|id, _| reports && is_unreported(id));
         let mut unreported: Vec<Millis> = found.into_values().collect();

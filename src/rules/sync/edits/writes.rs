@@ -98,7 +98,7 @@ impl Engine {
 
     /// Returns true if a shop's plugin logs its writes.
     pub(super) fn logs_writes(&self, channel: &str) -> bool {
-        !self.before_0_5() && self.data.protection(channel).logs_writes()
+        self.data.protection(channel).logs_writes()
     }
 
     /// Explains the restocked units that readings lacked. `unseen` sold units were not found gone.

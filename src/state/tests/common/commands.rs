@@ -628,7 +628,7 @@ pub fn run(node: &mut Node, commands: Vec<(Millis, Command)>) -> Result<(), Test
 
 /// A state that is made from a log alone.
 pub fn replayed(log: &[(Stamp, Command)]) -> state::State {
-    let mut state = state::State::for_replay();
+    let mut state = state::State::current();
     for (stamp, command) in log {
         state.apply(*stamp, command.clone());
     }

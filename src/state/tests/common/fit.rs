@@ -6,7 +6,6 @@ use state::changes::ChangeStep;
 use state::command::{ApiRequest, Command, Fact};
 use state::erp::ErpFact;
 use state::ledger::MovementKind;
-use state::machine::versions::LATEST_KNOWN;
 use state::order::CloseAs;
 use state::stock::escrow::events::{QuotaEvent, QuotaEventKind};
 
@@ -53,8 +52,6 @@ pub fn fit(node: &Node, mut command: Command) -> Command {
         Command::Report { checkpoint, .. } => {
             fill(checkpoint, data.checkpoints.keys().next_back().copied().unwrap_or(0));
         }
-        // A node stops before it applies a later version.
-        Command::UseVersion(version) => *version = LATEST_KNOWN.min(*version),
         Command::Change {
             step:
                 ChangeStep::Begin(_)
@@ -85,6 +82,7 @@ pub fn fit(node: &Node, mut command: Command) -> Command {
         | Command::PushNow { .. }
         | Command::Reconcile { .. }
         | Command::ReportVersion { .. }
+        | Command::UseVersion(_)
         | Command::PutPlaces { .. }
         | Command::Read { .. }
         | Command::TakeOpening { .. }

@@ -27,7 +27,6 @@ use state::command::{
 };
 use state::ledger::MovementKind;
 use state::limits::DAY_MS;
-use state::machine::versions::{LATEST_KNOWN, of_release};
 use state::order::{LineImage, Removal, RemovalLine};
 use state::{Effects, Key, Millis, Reply, Stamp, State};
 
@@ -84,32 +83,20 @@ pub struct Node {
 }
 
 impl Default for Node {
-    /// A new cluster, which uses the newest rules.
+    /// A new cluster.
     fn default() -> Self {
-        Self::using(LATEST_KNOWN)
-    }
-}
-
-impl Node {
-    /// A new cluster with the rules of an earlier release, such as `0.3`.
-    pub fn of_release(name: &str) -> Self {
-        Self { now: START, ..Self::using(of_release(name).unwrap()) }
-    }
-
-    fn using(version: u32) -> Self {
-        let (stamp, switch) = (Stamp { index: 0, now: 0 }, Command::UseVersion(version));
-        let mut state = State::for_replay();
-        state.apply(stamp, switch.clone());
         Self {
-            state,
+            state: State::current(),
             index: 0,
             now: 0,
             movements: Vec::new(),
             direct: direct::DirectChanges::default(),
-            log: vec![(stamp, switch)],
+            log: Vec::new(),
         }
     }
+}
 
+impl Node {
     pub fn apply(&mut self, command: Command) -> (Reply, Effects) {
         self.index += 1;
         let stamp = Stamp { index: self.index, now: self.now };
@@ -128,6 +115,13 @@ impl Node {
         self.direct.record(self.state.data(), self.index, &effects.movements, remainders);
         self.movements.extend(effects.movements.iter().cloned());
         (reply, effects)
+    }
+
+    /// Changes the data directly, to get a record that only an upgraded cluster has.
+    pub fn edit_data(&mut self, edit: impl FnOnce(&mut state::Data)) {
+        let mut data = self.state.data().clone();
+        edit(&mut data);
+        self.state = State::new(data);
     }
 
     /// Commits a new event of a channel.

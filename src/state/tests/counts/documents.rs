@@ -1,5 +1,7 @@
 //! Promise: a purchase order or a transfer can be corrected and ended, and a transfer never creates units.
 
+use std::sync::Arc;
+
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -7,15 +9,13 @@ use state::Reply;
 use state::changes::documents::DocumentVerb::{Create, Edit, End, Receive};
 use state::changes::documents::Ending::{Cancelled, Closed};
 use state::changes::documents::{
-    Departure, DocumentCommand, DocumentUnits, DocumentVerb, LineDeparture,
+    Departure, Document, DocumentCommand, DocumentUnits, DocumentVerb, LineDeparture,
 };
 use state::changes::{ChangeKind, ChangeRows, ChangeStep, PurchaseTerms, ReceivedLine};
 use state::command::{Command, MovementRequest};
 use state::ledger::MovementKind::{self, Incoming, Receipt, Transfer};
 use state::ledger::Occurrence;
 use state::machine::invariant::transfer_creates_no_units;
-use state::machine::restore::RestorePlan;
-use state::machine::versions::LATEST_KNOWN;
 
 use super::warehouse::{OPENING, Warehouse};
 use crate::common::{self, Node, cases, key, request};
@@ -156,20 +156,26 @@ fn a_corrected_receipt_at_the_origin_is_in_transit_again() {
     assert_eq!(mugs(&ledger), [OPENING, 0, 0]);
 }
 
-// An open reference would have no page after the upgrade, or its cancellation would lose the units.
-#[test]
-fn a_transfer_of_release_0_4_becomes_a_document() {
-    let mut ledger = Warehouse::new(Node::of_release("0.4"));
+/// A transfer of 50 units as release 0.4 left it, and the departures that the history has for it.
+fn unclassified_transfer() -> (Warehouse, Vec<LineDeparture>) {
+    let mut ledger = Warehouse::new(Node::default());
     single(&mut ledger, Transfer, 50, "main");
+    ledger.node.edit_data(|data| {
+        let mut document = Document { open: 50, is_unclassified: true, ..Document::default() };
+        document.line_mut("MUG", "north").has_orders = true;
+        *data.changes.documents.get_mut("T").unwrap() = Arc::new(document);
+    });
     let occurrence = Occurrence::new("MUG", ledger.node.index, ledger.node.now);
-    let mut restored = ledger.node.state.data().clone();
-    restored.restore(&RestorePlan::default());
-    assert_eq!(restored.changes.documents.get("T").map(|document| document.open), Some(50));
-    ledger.apply(Command::UseVersion(LATEST_KNOWN));
+    let departure = Departure { origin: "main".into(), units: 50, occurrence };
+    (ledger, vec![LineDeparture { sku: "MUG".into(), location: "north".into(), departure }])
+}
+
+// The units would be lost.
+#[test]
+fn the_cancellation_of_an_unclassified_transfer_returns_its_units() {
+    let (mut ledger, departures) = unclassified_transfer();
     ledger.receive("T", "MUG", 45);
     assert_eq!(mugs(&ledger), [OPENING - 5, 5, 0]);
-    let departure = Departure { origin: "main".into(), units: 50, occurrence };
-    let departures = vec![LineDeparture { sku: "MUG".into(), location: "north".into(), departure }];
     let cancel = ledger.document_command("T", End(Cancelled), &[]);
     ledger.apply(step(DocumentCommand { departures, ..cancel }));
     assert_eq!(mugs(&ledger), [OPENING, 0, 0]);
@@ -177,13 +183,8 @@ fn a_transfer_of_release_0_4_becomes_a_document() {
 
 // A surplus would be accepted until somebody acted on the document.
 #[test]
-fn a_classified_transfer_of_release_0_4_refuses_a_surplus() {
-    let mut ledger = Warehouse::new(Node::of_release("0.4"));
-    single(&mut ledger, Transfer, 50, "main");
-    let occurrence = Occurrence::new("MUG", ledger.node.index, ledger.node.now);
-    ledger.apply(Command::UseVersion(LATEST_KNOWN));
-    let departure = Departure { origin: "main".into(), units: 50, occurrence };
-    let departures = vec![LineDeparture { sku: "MUG".into(), location: "north".into(), departure }];
+fn a_classified_transfer_refuses_a_surplus() {
+    let (mut ledger, departures) = unclassified_transfer();
     let step = ChangeStep::ClassifyDocument("T".into(), departures);
     ledger.apply(Command::Change { step, token: None });
     single(&mut ledger, Receipt, 51, "north");

@@ -9,7 +9,6 @@ use state::channel::Definition;
 use state::command::{Command, Fact, StockMove};
 use state::ledger::MovementKind::{Adjustment, Fulfilment, Sale};
 use state::limits::LEVEL_COUNTS_MAX;
-use state::machine::versions::LATEST_KNOWN;
 
 use crate::common::{self, Node};
 use warehouse::{OPENING, Warehouse};
@@ -28,14 +27,27 @@ fn assert_mugs(ledger: &Warehouse, units: i64) {
     assert_eq!(ledger.node.check(), Ok(()));
 }
 
-// The correction would count as goods that left after the count. The receipt may be from before an upgrade.
+/// Stores the receipt `PO` as release 0.3 did: without batches, and with the units that came after the count.
+fn drop_batches(ledger: &mut Warehouse, uncounted: i64) {
+    ledger.node.edit_data(|data| {
+        let mut receipt = data.changes.receipt("PO").unwrap();
+        for arrival in receipt.lines.values_mut().flat_map(|line| line.arrived.values_mut()) {
+            (arrival.batches, arrival.uncounted) = (Vec::new(), uncounted);
+        }
+        data.changes.put_receipt("PO", &receipt);
+    });
+}
+
+// The correction would count as goods that left after the count.
 #[test]
 fn a_correction_has_the_time_of_its_receipt() {
-    for node in [Node::of_release("0.3"), Node::default()] {
-        let mut ledger = counted(node);
+    for has_batches in [false, true] {
+        let mut ledger = counted(Node::default());
         ledger.receive("PO", "MUG", 8);
         let at = ledger.node.now;
-        ledger.apply(Command::UseVersion(LATEST_KNOWN));
+        if !has_batches {
+            drop_batches(&mut ledger, 8);
+        }
         ledger.receive("PO", "MUG", 0);
         ledger.count("MUG", 9, Some(at));
         assert_mugs(&ledger, 9);
@@ -45,12 +57,14 @@ fn a_correction_has_the_time_of_its_receipt() {
 // Only the units that came after the count may come off.
 #[test]
 fn a_lower_total_corrects_the_newest_units_first() {
-    for node in [Node::of_release("0.3"), Node::default()] {
-        let mut ledger = counted(node);
+    for has_batches in [false, true] {
+        let mut ledger = counted(Node::default());
         ledger.receive("PO", "MUG", 8);
         let count = ledger.count("MUG", 20, None).unwrap();
         ledger.receive("PO", "MUG", 11);
-        ledger.apply(Command::UseVersion(LATEST_KNOWN));
+        if !has_batches {
+            drop_batches(&mut ledger, 3);
+        }
         ledger.receive("PO", "MUG", 6);
         assert_mugs(&ledger, 20);
         ledger.undo(count);
@@ -61,18 +75,15 @@ fn a_lower_total_corrects_the_newest_units_first() {
 // The reference would keep the goods: it would ignore their real delivery, and they would outlast the count.
 #[test]
 fn a_counted_receipt_is_undone() {
-    for node in [Node::of_release("0.3"), Node::default()] {
-        let mut ledger = counted(node);
-        let receipt = ledger.receive("PO", "MUG", 8);
-        let count = ledger.count("MUG", 90, None).unwrap();
-        ledger.apply(Command::UseVersion(LATEST_KNOWN));
-        ledger.undo(receipt);
-        assert_mugs(&ledger, 90);
-        ledger.receive("PO", "MUG", 8);
-        assert_mugs(&ledger, 98);
-        ledger.undo(count);
-        assert_eq!(ledger.level("MUG").on_hand, 17);
-    }
+    let mut ledger = counted(Node::default());
+    let receipt = ledger.receive("PO", "MUG", 8);
+    let count = ledger.count("MUG", 90, None).unwrap();
+    ledger.undo(receipt);
+    assert_mugs(&ledger, 90);
+    ledger.receive("PO", "MUG", 8);
+    assert_mugs(&ledger, 98);
+    ledger.undo(count);
+    assert_eq!(ledger.level("MUG").on_hand, 17);
 }
 
 // With the older count alone, the undo would take 81 units off, and the shipment would come off twice.

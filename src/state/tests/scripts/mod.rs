@@ -25,7 +25,7 @@
 //! * in a delivery, `unpaid 1 v1 L1=MUG*2` holds units for an hour; `aside CHANNEL SKU UNITS` reports units that are set
 //!   aside; `restore CHANNEL...` continues from a backup of the state, and waits for the orders of these channels;
 //! * `each 10 COMMAND` does a command for the numbers 1 to 10 in place of `#`, and tells the last outcome;
-//! * `rules 0.2` begins with the rules of that release, and `upgrade` switches to the current ones; `close CHANNEL ORDER shipped`; in a delivery, `copy 7 v1 of=NUMBER
+//! * `close CHANNEL ORDER shipped`; in a delivery, `copy 7 v1 of=NUMBER
 //!   L1=MUG*2` is an order that names the number of another;
 //! * of an ERP, in a delivery: `sale` (see `common/erp.rs`), `on-hand v1s MUG*20` for a poll that began then, and
 //!   `delivers`. `opening CHANNEL` and `overrule CHANNEL` decide on all its stock; `delivered ERP CHANNEL ORDER [as=SKU]`
@@ -83,12 +83,12 @@ macro_rules! scripts {
 }
 
 scripts! {
-    allocation: a_kit_and_its_parts a_restock_during_a_raise a_sum_and_its_places a_sum_is_split a_sum_of_locations
-        escrow_and_shares kits_of_release_0_3 pre_orders_by_policy raises shares two_channels_sell_the_last_unit;
+    allocation: a_kit_and_its_parts a_kit_gives_way a_restock_during_a_raise a_sum_and_its_places a_sum_is_split a_sum_of_locations
+        escrow_and_shares pre_orders_by_policy raises shares two_channels_sell_the_last_unit;
     channels: closed_channels going_live listings_taken_out owners paused places removed_channels;
     deliveries: dead_letters deliveries movements_told origins reloads;
     erp: a_copy_in_an_erp a_delivery_from_two_warehouses a_one_sided_order a_restored_erp a_sum_in_an_erp
-        an_erp_is_compared an_erp_of_release_0_2;
+        an_erp_is_compared;
     links: a_renamed_variation links_follow_the_shop links_in_doubt links_make_themselves links_of_a_person
         listings_that_sell_at_zero mapping orders_move_with_a_mapping several_listings;
     orders: a_copy_of_an_order an_order_older_than_its_stock an_order_that_is_not_paid_yet
@@ -278,12 +278,6 @@ impl Player {
             },
             ["resync", channel] => Command::Resync { channel: channel.into() },
             ["restore", ref polled @ ..] => self.restore(polled),
-            ["rules", release] => {
-                assert_eq!(self.node.index, 0, "only a new cluster can have old rules");
-                self.node = Node { now: self.node.now, ..Node::of_release(release) };
-                Command::Tick
-            }
-            ["upgrade"] => Command::UseVersion(state::machine::versions::LATEST_KNOWN),
             ["close", channel, ref end @ ..] if end.len() < 2 => {
                 let until = option(end, "for").map(|time| self.node.now + duration(time));
                 Command::CloseChannel { channel: channel.into(), until }

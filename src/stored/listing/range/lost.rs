@@ -124,6 +124,15 @@ impl ExpectedRange {
 }
 
 impl Listing {
+    /// Returns true if a split listing must not be raised at all, because a lost push may still set more than its `room`.
+    /// The same holds if a lost feed could raise it: that may have happened, and the units may be sold.
+    #[must_use]
+    pub fn awaits_lost_push(&self, room: i64) -> bool {
+        self.range.unanswered().is_some_and(|push| {
+            push.max > room || push.has_feed() && Some(push.max) > self.shown_min()
+        })
+    }
+
     /// Handles the end of a feed whose push was given up. The channel applied the feed before or after later pushes,
     /// and only a reading can tell. Returns true if the feed was awaited.
     pub fn feed_ended(&mut self, revision: u64, stamp: Stamp) -> bool {

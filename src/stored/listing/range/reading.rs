@@ -57,8 +57,7 @@ pub struct ReadingTerms {
     pub takes_edits: bool,
     /// True if no push can overwrite an order.
     pub sets_atomically: bool,
-    /// The longest time by which the channel's orders and readings may be apart. `None` for an ERP,
-    /// and under the rules before release 0.4.
+    /// The longest time by which the channel's orders and readings may be apart. `None` for an ERP.
     pub late_by: Option<Millis>,
 }
 

@@ -60,7 +60,7 @@ impl Listing {
     /// Counts the quantity that a confirmed push replaced as a reading. Call it before [`confirm`](Self::confirm).
     pub fn record_replaced(&mut self, push: InFlight, terms: ReadingTerms, now: Millis) {
         let Some(shown) = self.range.shown else { return };
-        // Unseen sales are not tracked for an ERP, which reports each movement, or under the rules before release 0.3.
+        // Unseen sales are not tracked for an ERP, which reports each movement.
         if !terms.detects_hidden_changes {
             return;
         }
