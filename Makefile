@@ -1,4 +1,4 @@
-# `make check` never changes tracked files. Only `fix`, `reference`, `screenshots` and `fuzz-corpus` do.
+# `make check` never changes tracked files. Only `fix`, `reference`, `screenshots`, `fuzz-corpus` and the first `seal` of a release do.
 CARGO ?= cargo
 # `PROFILE=dev` runs a benchmark with the unoptimised binary of `make test`.
 PROFILE = dist
@@ -14,7 +14,7 @@ RUNNER = $(CARGO) build --workspace --locked --bin test-runner && CARGO="$(CARGO
 # The test program of `make test-one`.
 IN ?= state
 
-.PHONY: run package package-typescript test test-all test-one test-long test-fresh test-planted planted-in-nodes planted-in-source test-plugin test-upgrade chaos soak check doc docs reference screenshots lint lint-plugin lint-scripts conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-memory bench-messages bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
+.PHONY: run package package-typescript test test-all test-one test-long test-fresh test-planted planted-in-nodes planted-in-source test-plugin test-upgrade chaos soak check doc docs reference screenshots lint lint-plugin lint-sealed lint-scripts conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-memory bench-messages bench-offers bench-raft bench-regions bench-scale bench-upgrade seal cluster fuzz fuzz-build fuzz-corpus
 
 run: ## runs a local cluster with simulated shops; Ctrl-C stops it and checks the result
 	$(CARGO) --config .cargo/run.toml run --locked -- demo
@@ -45,6 +45,7 @@ test-one: ## the edit cycle: builds incrementally, and runs T=scripts::orders; I
 test-long: ## fresh seeds, planted bugs, upgrades from real releases and optimised fuzzing; SEED=7 repeats the seeds
 	$(MAKE) test-fresh
 	$(MAKE) test-planted
+	$(MAKE) test-upgrade FROM=0.5
 	$(MAKE) test-upgrade FROM=0.4
 	$(MAKE) test-upgrade FROM=0.3
 	$(MAKE) test-upgrade FROM=0.2
@@ -63,6 +64,10 @@ planted-in-nodes:
 planted-in-source:
 	$(CARGO) test --locked --workspace --test planted_bugs -- --nocapture
 
+RELEASE ?= 0.5
+seal: ## builds the module that replays the logs of RELEASE, and checks that it has the recorded bytes; see docs/develop/release.md
+	src/sealed/build $(RELEASE)
+
 test-plugin: ## the tests of the WooCommerce plugin alone; needs phpunit
 	phpunit -c tests/woocommerce
 
@@ -78,7 +83,7 @@ SKUS ?= 5000
 soak: ## plays two days of a seller at default settings on a fast clock; takes HOURS, SKUS and SEED, and T=without for one setup
 	HOURS=$(HOURS) SKUS=$(SKUS) SEED=$(FRESH) $(CARGO) test --locked --profile soak -p stockraft-soak -- --nocapture $(T)
 
-check: lint doc ## `make lint`, `make doc`, and the lints of the fuzz targets
+check: lint lint-sealed doc ## `make lint`, `make doc`, and the lints of the fuzz targets and of the sealed wrapper
 	$(CARGO) clippy $(FUZZ) --target-dir $(or $(CARGO_TARGET_DIR),target) --lib --bins --no-default-features --locked -- -D warnings
 
 doc: ## builds the rustdoc of the code; a broken link fails
@@ -96,6 +101,9 @@ screenshots: ## retakes the screenshots of the merchant's guide; needs Chromium 
 lint: conventions lint-plugin ## format, lints, licences
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
 	$(CARGO) clippy --workspace --test upgrade --test planted_bugs --locked -- -D warnings
+
+lint-sealed: ## format and lints of the wrapper of RELEASE; needs the Git history
+	src/sealed/build $(RELEASE) lint
 
 lint-plugin: ## syntax, style and undefined variables in the WooCommerce plugin
 	@if command -v phpcs >/dev/null && command -v phpmd >/dev/null; then cd deploy/woocommerce && phpcs && phpmd stockraft text phpmd.xml; \
@@ -168,6 +176,10 @@ bench-console: ## the time and the size of each page of the console, with SIZE S
 bench-import: ## a file of new SKUs: its preview, import and undo, and the memory of `stock list`
 	$(BENCH) --bench import -- 100000
 	$(BENCH) --bench import -- $(SIZE)
+
+bench-upgrade: SIZE = 100000
+bench-upgrade: ## the upgrade of a node with SIZE SKUs and orders; RELEASED=FILE names the binary of the last release
+	$(BENCH) --bench upgrading -- $(SIZE)
 
 fuzz: ## fuzzes parsers, signatures, the state machine, frames and stored data: `make fuzz SECONDS=5`; needs a C++ compiler
 	SEED=$(SEED) tests/fuzz/run $(SECONDS)
