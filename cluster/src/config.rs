@@ -162,7 +162,8 @@ impl ClusterConfig {
             // A member that lost its disk receives the log again. With `false`, it would stop the leader, and then
             // the next one.
             allow_log_reversion: Some(true),
-            // A restarted leader would campaign at once and without a pre-vote, which can depose its successor.
+            // A restarted leader would campaign at once and without a pre-vote, which can depose its successor. And each
+            // process that leads must begin with a blank entry, whose index the migration of an upgrade uses.
             enable_leader_restore: Some(false),
             ..openraft::Config::default()
         };

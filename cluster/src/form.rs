@@ -182,16 +182,16 @@ mod tests {
         let id = LogId { term: 3, index: 300 };
         let payload = PayloadForm::Command { at_ms: 1_000, bytes: b"ab".to_vec().into() };
         let bytes = codec::encode(&LogEntryForm { id, payload });
-        assert_eq!(bytes, [2, 3, 251, 44, 1, 1, 251, 232, 3, 2, 97, 98]);
+        assert_eq!(bytes, [codec::FORMAT, 3, 251, 44, 1, 1, 251, 232, 3, 2, 97, 98]);
         let bytes = codec::encode(&Vote { term: 7, node: 2, committed: true });
-        assert_eq!(bytes, [2, 7, 2, 1]);
+        assert_eq!(bytes, [codec::FORMAT, 7, 2, 1]);
         assert_eq!(codec::decode::<Vote>(&[1, 7, 2, 1]).unwrap().term, 7);
         let members = MembersForm {
             voters: vec![BTreeSet::from([1])],
             members: BTreeMap::from([(1, member(1))]),
         };
         let bytes = codec::encode(&LogEntryForm { id, payload: PayloadForm::Members(members) });
-        let mut golden = vec![2, 3, 251, 44, 1, 2, 1, 1, 1, 1, 1, 1, 2];
+        let mut golden = vec![codec::FORMAT, 3, 251, 44, 1, 2, 1, 1, 1, 1, 1, 1, 2];
         golden.extend_from_slice(b"eu");
         golden.push(13);
         golden.extend_from_slice(b"10.0.0.1:7700");

@@ -50,6 +50,8 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 const KEYS_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a shutdown waits for the node's own threads and tasks to end.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a start waits for a [slow](StateMachine::is_slow) replay. Connections wait meanwhile, and Shopify gives up after 5 seconds.
+const REPLAY_WAIT: Duration = Duration::from_secs(3);
 /// The time between two requests for one snapshot.
 const SNAPSHOT_RETRY: Duration = Duration::from_secs(1);
 
@@ -104,35 +106,50 @@ impl Raft {
         config: ClusterConfig,
         machine: Arc<dyn SharedMachine>,
     ) -> BoxFuture<'static, Result<Self, NodeStartError>> {
-        Self::start_here(config, machine).boxed()
+        let start = async move {
+            config.validate()?;
+            let id = config.member.id;
+            let tls = config.tls.as_ref().map(|pem| Tls::new(pem, id)).transpose()?;
+            let refused = |source| NodeStartError::Listen { address: config.listen, source };
+            let listener = TcpListener::bind(config.listen).await.map_err(refused)?;
+            let (log, closed) = open_log(&config).await?;
+            let started = Self::start_here(config, machine, tls, listener, log).await;
+            match &started {
+                Ok(raft) => *raft.0.closed.lock() = Some(closed),
+                // The operator may move the directory as soon as the error is reported.
+                Err(_) => drop(tokio::time::timeout(CLOSE_TIMEOUT, closed.wait()).await),
+            }
+            started
+        };
+        start.boxed()
     }
 
     async fn start_here(
         config: ClusterConfig,
         machine: Arc<dyn SharedMachine>,
+        tls: Option<Tls>,
+        listener: TcpListener,
+        log: RaftLog,
     ) -> Result<Self, NodeStartError> {
-        config.validate()?;
         let (id, raft_config) = (config.member.id, Arc::new(config.openraft()?));
-        let tls = config.tls.as_ref().map(|pem| Tls::new(pem, id)).transpose()?;
-        let refused = |source| NodeStartError::Listen { address: config.listen, source };
-        let listener = TcpListener::bind(config.listen).await.map_err(refused)?;
-        let listening = listener.local_addr()?;
-        let (log, closed, files) = open(&config, id).await?;
+        let (listening, snapshots) = (listener.local_addr()?, config.dir.join("snapshots"));
+        let files = Arc::new(open(move || Files::open(&snapshots)).await?);
         let outcasts = Outcasts::open(&config.dir)?;
 
         let (progress, applied) = watch::channel(AppliedProgress::default());
         let transfer = machine.transfer().map_err(|halt| NodeStartError::Restore(halt.0))?;
-        let adapter = RaftAdapter::new(Arc::clone(&machine), Arc::clone(&files), progress)?;
+        let (stop, committed) = (CancellationToken::new(), log.committed());
+        let (shared, snapshots) = (Arc::clone(&machine), Arc::clone(&files));
+        let adapter = RaftAdapter::new(shared, snapshots, progress, committed, stop.clone())?;
         let installer = Installer::new(machine, Arc::clone(&transfer), Arc::clone(&files));
-        let stop = CancellationToken::new();
         let peers = Arc::new(peers(&config, tls.clone(), &stop));
         let (holds, recovery) = (LogHolds::default(), log.recovery());
         let repairs = Repairs::new(&log, &installer, &peers, &adapter);
         let factory =
             Factory::new(&config, Arc::clone(&peers), transfer, holds.clone(), recovery.clone());
-        let core = Core::build(id, raft_config, factory, log, adapter)
-            .await
-            .map_err(|error| NodeStartError::Restore(error.to_string()))?;
+        let core = Core::build(id, raft_config, factory, log, adapter).await;
+        let core = core.map_err(|error| NodeStartError::Restore(error.to_string()))?;
+        await_replay(applied.clone(), committed).await;
 
         let (clock, shared_peers) = (Arc::clone(&config.clock), Arc::clone(&peers));
         let leader = Arc::new(Leader::new(core.clone(), clock, applied.clone(), shared_peers));
@@ -163,19 +180,17 @@ impl Raft {
         }
         let status = view.clone().follow(core.clone(), &tasks, &stop);
         core.run();
-        let drain = Arc::clone(&leader.drain);
-        let router = LeaderRouter::new(core.clone(), leader, peers, standing.leader.subscribe());
         Ok(Self(Arc::new(RaftInner {
+            drain: Arc::clone(&leader.drain),
+            router: LeaderRouter::new(core.clone(), leader, peers, standing.leader.subscribe()),
             core,
-            router,
-            drain,
             view,
             status,
             progress: applied,
             listening,
             stop,
             tasks,
-            closed: Mutex::new(Some(closed)),
+            closed: Mutex::new(None),
             installer,
             recovery,
             repairs,
@@ -373,7 +388,9 @@ impl Raft {
     pub async fn snapshot(&self) -> Result<u64, NodeStartError> {
         let stopped = |error: &dyn std::fmt::Display| NodeStartError::Restore(error.to_string());
         let mut metrics = self.0.core.metrics();
-        let Some(applied) = metrics.borrow_watched().last_applied.map(|id| id.index) else {
+        // Raft reports an entry as applied only after the machine has answered it.
+        let reported = metrics.borrow_watched().last_applied.map(|id| id.index);
+        let Some(applied) = reported.max(self.0.progress.borrow().index) else {
             return Err(NodeStartError::Restore("nothing was applied yet".to_owned()));
         };
         if !self.0.installer.files.has_room() {
@@ -578,22 +595,28 @@ fn peers(config: &ClusterConfig, tls: Option<Tls>, stop: &CancellationToken) -> 
     Peers::new(Arc::new(dialer), heartbeat, stop.clone())
 }
 
-/// Opens the log and the snapshots on a thread that may block, because this may be slow.
-async fn open(
-    config: &ClusterConfig,
-    id: u64,
-) -> Result<(RaftLog, Closed, Arc<Files>), NodeStartError> {
-    let (dir, on_sync) = (config.dir.clone(), config.on_sync.clone());
-    let opening = tokio::task::spawn_blocking(move || {
-        if dir.join("snapshots").exists() && !dir.join("log").exists() {
-            return Err(NodeStartError::Log("its directory is missing".to_owned()));
-        }
-        let (log, closed) = RaftLog::open(&dir.join("log"), id)?;
-        if let Some(observer) = on_sync {
-            log.observe_syncs(observer);
-        }
-        let files = Arc::new(Files::open(&dir.join("snapshots"))?);
-        Ok((log, closed, files))
-    });
-    opening.await.map_err(|error| NodeStartError::Restore(error.to_string()))?
+/// Waits until the machine has applied the log up to an index, but no longer than [`REPLAY_WAIT`].
+async fn await_replay(mut applied: watch::Receiver<AppliedProgress>, committed: Option<u64>) {
+    let replayed = applied.wait_for(|progress| progress.index >= committed);
+    drop(tokio::time::timeout(REPLAY_WAIT, replayed).await);
+}
+
+async fn open_log(config: &ClusterConfig) -> Result<(RaftLog, Closed), NodeStartError> {
+    let (dir, id) = (config.dir.clone(), config.member.id);
+    if dir.join("snapshots").exists() && !dir.join("log").exists() {
+        return Err(NodeStartError::Log("its directory is missing".to_owned()));
+    }
+    let (log, closed) = open(move || RaftLog::open(&dir.join("log"), id)).await?;
+    if let Some(observer) = config.on_sync.clone() {
+        log.observe_syncs(observer);
+    }
+    Ok((log, closed))
+}
+
+/// Opens a store on a thread that may block, because this may be slow.
+async fn open<T: Send + 'static>(
+    store: impl FnOnce() -> Result<T, NodeStartError> + Send + 'static,
+) -> Result<T, NodeStartError> {
+    let opened = tokio::task::spawn_blocking(store).await;
+    opened.map_err(|error| NodeStartError::Restore(error.to_string()))?
 }

@@ -8,7 +8,7 @@ use std::path::Path;
 use crate::backup::Backup;
 use crate::error::NodeStartError;
 use crate::form::{LogEntryForm, LogId, MembersAt, PayloadForm};
-use crate::log::RaftLog;
+use crate::log::{Closed, RaftLog};
 use crate::machine::files::{Files, SnapshotHeader, StoredSnapshot};
 use crate::machine::{CommittedCommand, Halt, StateMachine};
 
@@ -18,6 +18,7 @@ const READ_BYTES: usize = 1 << 20;
 /// The log and the snapshots of a node. The node cannot start while this value exists.
 pub struct StoppedNode {
     log: RaftLog,
+    closed: Closed,
     /// A damaged snapshot is an error only if it is needed.
     snapshot: Result<Option<StoredSnapshot>, Halt>,
 }
@@ -25,9 +26,32 @@ pub struct StoppedNode {
 impl StoppedNode {
     /// Opens the Raft directory of node `id`. Fails while the node runs.
     pub fn open(dir: &Path, id: u64) -> Result<Self, NodeStartError> {
-        let (log, _) = RaftLog::open_to_read(&dir.join("log"), id)?;
+        let (log, closed) = RaftLog::open_to_read(&dir.join("log"), id)?;
         let snapshot = Files::open(&dir.join("snapshots")).map(|files| files.newest());
-        Ok(Self { log, snapshot: snapshot.map_err(|error| Halt(error.to_string())) })
+        Ok(Self { log, closed, snapshot: snapshot.map_err(|error| Halt(error.to_string())) })
+    }
+
+    /// Returns once the node can start.
+    pub async fn close(self) {
+        drop(self.log);
+        self.closed.wait().await;
+    }
+
+    /// The bytes of the snapshot, and of the commands that follow it.
+    pub fn sizes(&self) -> Result<(u64, u64), Halt> {
+        let (mut next, mut tail) = (self.snapshot_end().map_or(0, |id| id.index + 1), 0_u64);
+        loop {
+            let entries = self.log.read(next, u64::MAX, READ_BYTES)?;
+            if entries.is_empty() {
+                return Ok((self.snapshot.iter().flatten().map(StoredSnapshot::bytes).sum(), tail));
+            }
+            for LogEntryForm { id, payload } in entries.into_iter().map(LogEntryForm::from) {
+                next = id.index + 1;
+                if let PayloadForm::Command { bytes, .. } = payload {
+                    tail = tail.saturating_add(u64::try_from(bytes.0.len()).unwrap_or(u64::MAX));
+                }
+            }
+        }
     }
 
     /// Returns true if the log has every entry since the cluster began, so that a replay needs no base.

@@ -40,7 +40,7 @@ type Header = (Option<LogId>, (Option<LogId>, Members), u64);
 fn malformed() -> Vec<(&'static str, Vec<u8>)> {
     let whole = codec::encode(&append(None, &[]));
     let mut newer = whole.clone();
-    newer[0] = codec::NEWEST_FORMAT + 1;
+    newer[0] = codec::FORMAT + 1;
     vec![
         ("a frame of 4 GiB", vec![0xff; 4]),
         ("a frame just above the limit", (16_u32 * 1024 * 1024 + 1).to_be_bytes().to_vec()),
@@ -153,19 +153,21 @@ async fn malformed_messages_harm_nobody_on_loopback() {
 // A node that was left out of an upgrade applies log entries by other rules. Its operator must be told, in the format
 // that the old node can read.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_of_release_0_1_is_refused_and_told_why() {
+async fn a_node_of_an_earlier_release_is_refused_and_told_why() {
     let root = Root::new();
     let attacked = Attacked::begin(&root, false).await;
     let node = &attacked.nodes[0];
     let to = node.id();
-    let mut former = Stranger::connect(&node.seat.member.peer, to, None).await.unwrap();
-    let hello = [codec::LEGACY_FORMAT, 1, 3, u8::try_from(to).unwrap(), 0];
-    former.raw(&framed(&hello)).await;
-    let rejection = former.frame().await.unwrap();
-    assert_eq!(codec::format_of(&rejection).unwrap(), codec::LEGACY_FORMAT);
-    let (variant, reason): (u32, String) = codec::decode(&rejection).unwrap();
-    assert!(variant == 1 && reason.contains("stop all nodes of the cluster"), "{reason}");
-    assert!(former.is_cut_off().await);
+    for protocol in [1, 2] {
+        let mut former = Stranger::connect(&node.seat.member.peer, to, None).await.unwrap();
+        let hello = [codec::FIRST_FORMAT, protocol, 3, u8::try_from(to).unwrap(), 0];
+        former.raw(&framed(&hello)).await;
+        let rejection = former.frame().await.unwrap();
+        assert_eq!(codec::format_of(&rejection).unwrap(), codec::FIRST_FORMAT);
+        let (variant, reason): (u32, String) = codec::decode(&rejection).unwrap();
+        assert!(variant == 1 && reason.contains("install the same release"), "{reason}");
+        assert!(former.is_cut_off().await);
+    }
     root.end(attacked.nodes).await;
 }
 
@@ -253,10 +255,7 @@ fn snapshots(node: &Node) -> Vec<(&'static str, Sent)> {
         ("a claim of 2^40 bytes", Sent { body: huge(), ..good() }),
         ("a state that is none", Sent { body: Sent::state(&[0x5a; 300]), ..good() }),
         ("a state that claims 2^31 counts", Sent { body: Sent::state(&claims), ..good() }),
-        (
-            "a state of a later release",
-            Sent { body: Sent::state(&[codec::NEWEST_FORMAT + 1]), ..good() },
-        ),
+        ("a state of a later release", Sent { body: Sent::state(&[codec::FORMAT + 1]), ..good() }),
     ]
 }
 

@@ -226,6 +226,7 @@ impl AdminApi {
 
     /// Proposes a command and waits for the reply.
     async fn propose(&self, command: &Command) -> Result<(u64, Reply), Problem> {
+        self.check_replay()?;
         let reply = self.member().propose(command, AGREEMENT).await;
         let reply = reply.map_err(|error| self.raft_problem(error))?;
         let decoded = codec::decode(&reply.bytes)
@@ -269,6 +270,14 @@ impl AdminApi {
             Some(cause) if problem.is_passing() => problem.with_cause(&cause),
             _ => problem,
         }
+    }
+
+    /// Refuses work on the state while it lacks entries or migrations of an earlier release.
+    fn check_replay(&self) -> Result<(), Problem> {
+        if self.read().is_replaying() {
+            return Err(Problem::not_begun(node::identity::IS_REPLAYING.into()));
+        }
+        Ok(())
     }
 
     /// Refuses a request that needs the channels and locations with which a cluster begins.

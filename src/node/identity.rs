@@ -17,6 +17,8 @@ use types::errors::ErrorCode;
 
 /// The reason why a copy sends nothing.
 pub const IS_COPY: &str = ErrorCode::RestoredCopy.text();
+/// The reason why a node does nothing that needs its state.
+pub const IS_REPLAYING: &str = "this node is upgrading the data of an earlier release, which needs a majority of nodes on this release";
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY: Duration = Duration::from_millis(200);
 
@@ -36,7 +38,8 @@ pub fn restrict_effects(replica: &Shared) {
     let replica = Arc::downgrade(replica);
     connectors::api::gate::restrict_effects(Box::new(move || {
         let replica = replica.upgrade().ok_or("this node has stopped")?;
-        allow_effects(replica::read(&replica).state())
+        let replica = replica::read(&replica);
+        if replica.is_replaying() { Err(IS_REPLAYING) } else { allow_effects(replica.state()) }
     }));
 }
 
@@ -44,11 +47,7 @@ pub fn restrict_effects(replica: &Shared) {
 #[must_use]
 pub fn cluster_id(replica: &Shared) -> ClusterId {
     let replica = Arc::clone(replica);
-    Arc::new(move || {
-        // The data of release 0.1 have no id, and a look at them would convert them.
-        let replica = Some(replica::read(&replica)).filter(|replica| !replica.is_legacy())?;
-        replica.state().data().identity.id.map(hex::encode)
-    })
+    Arc::new(move || replica::read(&replica).outline().identity.id.map(hex::encode))
 }
 
 /// A new id; `None` if the system gives no random bytes.
@@ -60,8 +59,7 @@ pub fn new_id() -> Option<[u8; 16]> {
 
 /// Returns once the cluster has an id, and proposes one while this node leads.
 pub async fn name_cluster(cluster: ClusterMember) {
-    until(&cluster, |state| !state.before_0_4()).await;
-    while cluster.read_state(|state| state.data().identity.id.is_none()) {
+    while cluster.read_outline(|data| data.identity.id.is_none()) {
         if let Some(id) = new_id()
             && cluster.status().role == Role::Leader
         {

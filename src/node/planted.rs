@@ -57,8 +57,8 @@ pub(crate) enum Bug {
     FindingsAreDropped,
     /// A log entry with a movement of the SKU `POISON` panics.
     EntryPanics,
-    /// No bug: the node acts as one of the next release, with a command and a kind of fact that others lack.
-    NextRelease,
+    /// No bug: only 1,000 bytes of an earlier release can be replayed.
+    SmallReplay,
 }
 
 static PLANTED: OnceLock<Bug> = OnceLock::new();
@@ -87,7 +87,7 @@ const NAMES: [(&str, Bug); 24] = [
     ("delivery-keys-collide", Bug::DeliveryKeysCollide),
     ("findings-are-dropped", Bug::FindingsAreDropped),
     ("entry-panics", Bug::EntryPanics),
-    ("next-release", Bug::NextRelease),
+    ("small-replay", Bug::SmallReplay),
 ];
 
 /// Plants a bug in this process. Returns true if there is one of this name.

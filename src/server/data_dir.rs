@@ -3,16 +3,13 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
-use cluster::durable;
+use cluster::{StoppedNode, codec, durable};
 use config::Config;
 use node::credentials::ClusterKeys;
-use node::inbox::Inbox;
-use node::replica::cluster_view::{ClusterMember, ClusterView as _};
-use node::replica::versions;
+use node::replica::replay;
 use serde::{Deserialize, Serialize};
-use state::machine::versions::FIRST;
+use state::machine::versions::CURRENT;
 
 use super::StartError;
 
@@ -21,21 +18,18 @@ const IDENTITY_NEW: &str = "identity.json.new";
 /// Release 0.2 knows no version in this file. It expects a number as `node`, and quotes any text that it finds there.
 const FOR_RELEASE_0_2: &str =
     "this directory is of release 0.3 or later: install the release of the other nodes";
-/// The pause after the file could not be written.
-const RETRY: Duration = Duration::from_secs(1);
 
 /// The content of the file.
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
 enum Identity {
-    /// The directory holds nothing that release 0.2 cannot read.
+    /// Releases 0.1 and 0.2 wrote this.
     First { node: u64, cluster: String },
     /// The directory may hold data of this version of commands.
     Later { node: String, id: u64, cluster: String, command_version: u32 },
 }
 
 /// A data directory that belongs to this node.
-#[derive(Clone)]
 pub(super) struct DataDir {
     dir: PathBuf,
     node: u64,
@@ -54,7 +48,7 @@ impl DataDir {
         let io = |what: &str, error: std::io::Error| failed(format!("{what}: {error}"));
         create(dir).map_err(|error| io("cannot create it", error))?;
         let (node, cluster) = (config.node.id, config.node.cluster.clone());
-        let this = Self { dir: dir.clone(), node, cluster, version: FIRST };
+        let this = Self { dir: dir.clone(), node, cluster, version: CURRENT };
         let bytes = match std::fs::read(dir.join(IDENTITY)) {
             Ok(bytes) => bytes,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
@@ -66,7 +60,7 @@ impl DataDir {
         let found = serde_json::from_slice(&bytes)
             .map_err(|error| failed(format!("{IDENTITY} cannot be read: {error}. If it is damaged, delete it: the node writes it again")))?;
         let (node, cluster, version) = match found {
-            Identity::First { node, cluster } => (node, cluster, FIRST),
+            Identity::First { node, cluster } => (node, cluster, 1),
             Identity::Later { id, cluster, command_version, .. } => (id, cluster, command_version),
         };
         if node != this.node || cluster != this.cluster {
@@ -75,57 +69,44 @@ impl DataDir {
                 this.node, this.cluster
             )));
         }
-        versions::check_known(version).map_err(failed)?;
+        if version > CURRENT {
+            return Err(failed(
+                "a later release wrote it: install the release of the other nodes".into(),
+            ));
+        }
         Ok(Self { version, ..this })
+    }
+
+    /// Closes the directory to earlier releases, unless it is too large to be upgraded. Call it before any store is written.
+    pub(super) async fn upgrade(&self) -> Result<(), StartError> {
+        if self.version == CURRENT {
+            return Ok(());
+        }
+        let raft = self.dir.join("raft");
+        if raft.join("log").exists() {
+            let stopped = StoppedNode::open(&raft, self.node)?;
+            let (snapshot, tail) = stopped.sizes().map_err(|error| self.failed(&error))?;
+            stopped.close().await;
+            // Each release has raised the format and the version by one.
+            let format = u8::try_from(self.version + 1).unwrap_or(codec::FORMAT);
+            replay::check_fits(format, snapshot, tail).map_err(|error| self.failed(&error))?;
+        }
+        self.write().map_err(|error| self.failed(&format!("cannot write it: {error}")))
     }
 
     /// The cluster's keys that this node has.
     pub(super) fn keys(&self) -> Result<Arc<ClusterKeys>, StartError> {
-        let failed = |error: std::io::Error| StartError::DataDir {
-            dir: self.dir.display().to_string(),
-            reason: error.to_string(),
-        };
-        ClusterKeys::open(&self.dir).map(Arc::new).map_err(failed)
+        ClusterKeys::open(&self.dir).map(Arc::new).map_err(|error| self.failed(&error))
     }
 
-    /// Lets the inbox take data of the version that the cluster uses, once the file names that version. When it is the
-    /// latest one that this node knows, moves the log to its files and returns.
-    pub(super) async fn follow_version(mut self, cluster: ClusterMember, inbox: Inbox) {
-        let mut changed = cluster.watch();
-        loop {
-            changed.borrow_and_update();
-            let in_use = cluster.read_state(|state| state.data().versions.in_use());
-            if in_use > self.version {
-                let raised = Self { version: in_use, ..self.clone() };
-                let written = tokio::task::spawn_blocking(move || raised.write()).await;
-                if let Err(error) = written.map_err(std::io::Error::other).flatten() {
-                    tracing::warn!(%error, "{IDENTITY} cannot be written");
-                    tokio::time::sleep(RETRY).await;
-                    continue;
-                }
-                self.version = in_use;
-            }
-            inbox.use_version(in_use);
-            if in_use >= versions::latest_known() || changed.changed().await.is_err() {
-                break;
-            }
-        }
-        if self.version > FIRST
-            && let Err(error) = cluster.raft.move_log_to_files().await
-        {
-            tracing::warn!(%error, "the log stays in its former, slower store until the next start");
-        }
+    fn failed(&self, reason: &dyn std::fmt::Display) -> StartError {
+        StartError::DataDir { dir: self.dir.display().to_string(), reason: reason.to_string() }
     }
 
     /// Writes a new file and renames it, because a kill must not leave half of one behind.
     fn write(&self) -> std::io::Result<()> {
-        let cluster = self.cluster.clone();
-        let identity = if self.version == FIRST {
-            Identity::First { node: self.node, cluster }
-        } else {
-            let node = FOR_RELEASE_0_2.into();
-            Identity::Later { node, id: self.node, cluster, command_version: self.version }
-        };
+        let (node, cluster) = (FOR_RELEASE_0_2.into(), self.cluster.clone());
+        let identity = Identity::Later { node, id: self.node, cluster, command_version: CURRENT };
         let new = self.dir.join(IDENTITY_NEW);
         std::fs::write(&new, serde_json::to_vec(&identity)?)?;
         std::fs::File::open(&new)?.sync_all()?;

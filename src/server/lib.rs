@@ -14,7 +14,6 @@ use std::time::Duration;
 
 use cluster::durable;
 use cluster::{Clock, Raft, Role, Timing};
-use state::machine::versions::FIRST;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -46,7 +45,6 @@ use node::replica::audit;
 use node::replica::cluster_view;
 use node::replica::cluster_view::ClusterView as _;
 use node::replica::history;
-use node::replica::versions;
 use node::replica::{Replica, Shared};
 use node::rotation::{self, RemovalRules};
 use node::scrub::Scrubber;
@@ -66,6 +64,8 @@ const _: () = assert!(
 );
 /// How long the handover of leadership may take.
 const HAND_OVER: Duration = Duration::from_secs(2);
+/// How long the log may take to come to rest, so that the last snapshot covers all of it.
+const DRAIN: Duration = Duration::from_secs(3);
 
 /// A running node.
 pub struct Node {
@@ -149,10 +149,11 @@ impl Node {
         let tls = NodeTls::open(&config).map_err(StartError::Certificate)?;
         let public = listen("webhooks", config.listen.public, &tls.public)?;
         let api = listen("the API", config.listen.admin, &tls.admin)?;
+        data_dir.upgrade().await?;
         let metrics = Arc::new(NodeMetrics::new());
         let (id, bounds) = (config.node.id, bounds(&config.ingest));
-        let inbox = Inbox::open(&dir.join("inbox"), id, FIRST, bounds, Arc::clone(&metrics))?;
-        let replica = Replica::for_replay(&dir.join("state"), Arc::clone(&metrics))?;
+        let inbox = Inbox::open(&dir.join("inbox"), id, bounds, Arc::clone(&metrics))?;
+        let replica = Replica::open(&dir.join("state"), Arc::clone(&metrics))?;
         let (applied, replica) = (replica.watch(), Arc::new(RwLock::new(replica)));
         let keys = data_dir.keys()?;
         let raft = take_part(&config, &replica, &metrics, Arc::clone(&keys), &tls).await?;
@@ -166,8 +167,6 @@ impl Node {
         task::spawn_in(&tasks, submit::run(inbox.clone(), member.clone(), outstanding, stop()));
         start_upkeep(&member, &clock_watch, &metrics, &tasks, &stopping);
         start_checks(&member, &inbox, &metrics, &tasks, &stopping);
-        let follow = data_dir.follow_version(member.clone(), inbox.clone());
-        task::spawn_in(&tasks, stop().run_until_cancelled_owned(follow));
         let snapshotter = Snapshotter::start(&config, member.clone(), &tasks, stop());
         task::spawn_in(&tasks, inbox::deferred::run(inbox.clone(), member.clone(), stop()));
         let (on_time, counts) = (Arc::clone(&clock), Arc::clone(&metrics));
@@ -225,7 +224,7 @@ impl Node {
     }
 
     /// Runs until a signal or `shutdown`, then stops in order: it accepts no new connections, finishes answers in progress, hands
-    /// over leadership, takes a snapshot and makes everything durable. Returns an error if the node could not continue by
+    /// over leadership, applies its whole log, takes a snapshot and makes everything durable. Returns an error if the node could not continue by
     /// itself.
     pub async fn run(mut self, shutdown: impl Future<Output = ()>) -> Result<(), String> {
         let fatal = tokio::select! {
@@ -250,6 +249,7 @@ impl Node {
         }
         self.hand_over().await;
         if fatal.is_none() {
+            self.raft.drain(DRAIN).await;
             self.snapshotter.take_at_stop(deadline).await;
         }
         self.raft.shutdown().await;
@@ -276,8 +276,7 @@ fn start_upkeep(
     tasks: &TaskTracker,
     stopping: &CancellationToken,
 ) {
-    let (id, stop) = (member.status().id, || stopping.child_token());
-    task::spawn_in(tasks, versions::run(id, member.clone(), stop()));
+    let stop = || stopping.child_token();
     task::spawn_in(tasks, members::run(member.raft.clone(), Arc::clone(metrics), stop()));
     task::spawn_in(tasks, escrow::grants::run(member.clone(), stop()));
     task::spawn_in(tasks, stop().run_until_cancelled_owned(identity::name_cluster(member.clone())));
@@ -473,7 +472,7 @@ const fn bounds(ingest: &config::IngestConfig) -> inbox::InboxLimits {
     }
 }
 
-/// Starts the node's Raft part, and returns once its replica can be read without waiting.
+/// Starts the node's Raft part.
 async fn take_part(
     config: &Config,
     replica: &Shared,
@@ -493,16 +492,7 @@ async fn take_part(
         tls: tls.peer(),
         ..cluster_config(config)
     };
-    let raft = Raft::start(cluster_config, Arc::clone(replica)).await?;
-    let replica = Arc::clone(replica);
-    // The first reader of data of release 0.1 converts them, which takes seconds for a million SKUs.
-    let convert = move || {
-        let replica = node::replica::read(&replica);
-        replica.state().data().now
-    };
-    // If it failed, the next reader tries again.
-    let _ = tokio::task::spawn_blocking(convert).await;
-    Ok(raft)
+    Ok(Raft::start(cluster_config, Arc::clone(replica)).await?)
 }
 
 /// Creates the router, which decides what messages deliveries publish. It looks up orders and links in this node's replica.

@@ -25,7 +25,6 @@ use node::listen::Listener;
 use node::queue::endpoint::{self, Endpoint};
 use node::replica::cluster_view::ClusterView as _;
 use node::replica::lull::Lull;
-use node::replica::versions;
 use node::rotation::Rotator;
 use node::webhook::issuers::Issuers;
 use node::webhook::{self, WebhookServer};
@@ -59,6 +58,8 @@ struct RunningParts {
     config: Arc<Config>,
     /// The settings with which the node started.
     started: WrittenSettings,
+    /// True if the parts wait for the end of a replay.
+    is_replaying: bool,
     parts: BTreeMap<PartName, RunningPart>,
 }
 
@@ -125,7 +126,7 @@ impl NodeParts {
         // were bound, and WooCommerce never repeats a webhook.
         let names: Vec<String> = admin
             .member()
-            .read_state(|state| state.data().connections.by_channel.keys().cloned().collect());
+            .read_outline(|data| data.connections.by_channel.keys().cloned().collect());
         let connected: Vec<ChannelConfig> =
             names.iter().filter_map(|name| admin.vault.channel(name).ok()).collect();
         let config = file.clone().with_connected(&connected);
@@ -147,7 +148,8 @@ impl NodeParts {
         task::spawn_in(&tasks, stop.child_token().run_until_cancelled_owned(upkeep));
         task::spawn_in(&tasks, api::serve(api, apis.subscribe(), stop.child_token()));
         let started = file.written.clone();
-        let running = RunningParts { file, connected, config, started, parts: BTreeMap::new() };
+        let (is_replaying, parts) = (false, BTreeMap::new());
+        let running = RunningParts { file, connected, config, started, is_replaying, parts };
         let running = Mutex::new(running);
         let parts = Self { admin, clock, tasks, stop, webhooks, api: apis, sessions, running };
         parts.follow(&mut *parts.running.lock().await).await;
@@ -224,23 +226,32 @@ impl NodeParts {
         };
         loop {
             changed.borrow_and_update();
-            let index = self.admin.read().index();
+            let (index, is_replaying) = {
+                let replica = self.admin.read();
+                (replica.index(), replica.is_replaying())
+            };
             let settings = vault.settings();
             let lacks_key = settings.values().any(Option::is_none);
             // The version of each connection; `None` while its key is missing.
-            let versions: BTreeMap<String, Option<u64>> = self.admin.member().read_state(|state| {
-                let version = |connection: &Connection| {
-                    vault.keys.fits(&connection.settings.credentials).then_some(connection.version)
-                };
-                state
-                    .data()
-                    .connections
-                    .by_channel
-                    .iter()
-                    .map(|(name, connection)| (name.clone(), version(connection)))
-                    .collect()
-            });
-            if versions != followed || stored.as_ref() != Some(&settings) {
+            let versions: BTreeMap<String, Option<u64>> =
+                self.admin.member().read_outline(|data| {
+                    let version = |connection: &Connection| {
+                        vault
+                            .keys
+                            .fits(&connection.settings.credentials)
+                            .then_some(connection.version)
+                    };
+                    data.connections
+                        .by_channel
+                        .iter()
+                        .map(|(name, connection)| (name.clone(), version(connection)))
+                        .collect()
+                });
+            let was_replaying = self.running.lock().await.is_replaying;
+            if is_replaying != was_replaying
+                || versions != followed
+                || stored.as_ref() != Some(&settings)
+            {
                 let open = |name: &String| {
                     vault
                         .channel(name)
@@ -285,7 +296,10 @@ impl NodeParts {
 
     /// Stops the parts whose settings changed or are gone, and starts the missing ones.
     async fn follow(&self, running: &mut RunningParts) {
-        let desired = PartName::all(&running.config);
+        // During a replay, the parts would act on a state that may be months old.
+        running.is_replaying = self.admin.read().is_replaying();
+        let desired =
+            if running.is_replaying { BTreeMap::new() } else { PartName::all(&running.config) };
         let is_outdated =
             |(name, part): &(&PartName, &RunningPart)| desired.get(name) != Some(&part.settings);
         let outdated: Vec<_> =
@@ -300,7 +314,7 @@ impl NodeParts {
             if tokio::time::timeout(STOP, part.tasks.wait()).await.is_err() {
                 tracing::warn!(part = ?name, "it still works by the old config");
             }
-            if let PartName::Channel(channel) = name {
+            if let (PartName::Channel(channel), false) = (name, running.is_replaying) {
                 self.end_rest(channel);
             }
         }
@@ -363,8 +377,7 @@ impl NodeParts {
                 task::spawn_in(tasks, identity::when_active(self.admin.member(), stop(), send));
             }
             PartName::Chores => {
-                let (config, version) = (Arc::clone(config), versions::latest_known());
-                task::spawn_in(tasks, chores::run(config, member, clock, version, stop()));
+                task::spawn_in(tasks, chores::run(Arc::clone(config), member, clock, stop()));
             }
             PartName::Erasure => {
                 let erase = Box::pin(node::erasure::run(member, config.ingest.keep_raw));

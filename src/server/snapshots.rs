@@ -1,4 +1,4 @@
-//! The snapshots after a version switch and at a clean stop, so that a start replays no entries of an earlier release.
+//! The snapshots after the switch to this release and at a clean stop, so that a start replays no entries of an earlier release.
 //!
 //! Each node takes its own, and needs no peer for that. The log has the same data, so a missing snapshot loses nothing.
 
@@ -7,16 +7,20 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use base::{Backoff, task};
-use cluster::durable;
+use cluster::{Role, durable};
 use config::Config;
+use node::replica;
 use node::replica::cluster_view::{ClusterMember, ClusterView as _};
-use node::replica::{self, versions};
+use state::Command;
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 /// Pauses between attempts at the snapshot after a switch.
 const RETRIES: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(300));
+/// How often a leader proposes the switch, and the timeout of each try.
+const SWITCH_EVERY: Duration = Duration::from_millis(200);
+const SWITCH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Takes the snapshots that do not depend on the length of the log.
 #[derive(Clone)]
@@ -28,7 +32,7 @@ pub(super) struct Snapshotter {
 }
 
 impl Snapshotter {
-    /// Starts the task that follows version switches until `stop`.
+    /// Starts the task that makes the switch until `stop`.
     pub(super) fn start(
         config: &Config,
         cluster: ClusterMember,
@@ -37,36 +41,42 @@ impl Snapshotter {
     ) -> Self {
         let data_dir = config.node.data_dir.clone();
         let this = Self { cluster, data_dir, free_bytes_min: config.ingest.min_free_disk.0 };
-        task::spawn_in(tasks, stop.run_until_cancelled_owned(this.clone().follow_switches()));
+        task::spawn_in(tasks, stop.run_until_cancelled_owned(this.clone().switch()));
         this
     }
 
-    /// Takes a snapshot after each switch, and returns when this release knows no later version. A node that is killed
-    /// before the snapshot replays the switch, and so takes it after its restart.
-    async fn follow_switches(self) {
-        let (mut changed, mut attempts) = (self.cluster.watch(), 0_u32);
-        loop {
-            changed.borrow_and_update();
-            let (switch_index, in_use) = {
+    /// Proposes the switch while this node leads, and takes a snapshot after it. A node that is killed before the snapshot
+    /// replays the switch, and so takes it after its restart.
+    async fn switch(self) {
+        let switch_index = loop {
+            let (switch_index, awaits_switch, is_decided) = {
                 let replica = replica::read(&self.cluster.replica);
-                (replica.switch_index(), replica.state().data().versions.in_use())
+                (replica.switch_index(), replica.awaits_switch(), replica.index() > 0)
             };
-            if switch_index > self.cluster.status().snapshot {
-                // The first pause lets Raft report the switch as applied.
-                sleep(RETRIES.delay(attempts)).await;
-                attempts = attempts.saturating_add(1);
-                match self.take().await {
-                    Ok(()) => attempts = 0,
-                    Err(error) => tracing::warn!(%error, "the snapshot after the switch must wait"),
-                }
-            } else if in_use >= versions::latest_known() || changed.changed().await.is_err() {
-                return;
+            if is_decided && !awaits_switch {
+                break switch_index;
+            } else if awaits_switch && self.cluster.status().role == Role::Leader {
+                // Any command is the switch, and this one does nothing else.
+                let _ = self.cluster.propose(&Command::Tick, SWITCH_TIMEOUT).await;
+            }
+            sleep(SWITCH_EVERY).await;
+        };
+        let mut attempts = 0_u32;
+        while switch_index > self.cluster.status().snapshot {
+            // The first pause lets Raft report the switch as applied.
+            sleep(RETRIES.delay(attempts)).await;
+            attempts = attempts.saturating_add(1);
+            if let Err(error) = self.take().await {
+                tracing::warn!(%error, "the snapshot after the switch must wait");
             }
         }
     }
 
     /// Takes the snapshot of a stop, or gives up at `deadline`. The next start removes an unfinished file.
     pub(super) async fn take_at_stop(&self, deadline: Instant) {
+        if replica::read(&self.cluster.replica).is_replaying() {
+            return;
+        }
         let taken = timeout_at(deadline, Box::pin(self.take())).await;
         if let Err(error) = taken.map_err(io::Error::from).flatten() {
             tracing::warn!(%error, "stopping without a snapshot: the next start replays the log");

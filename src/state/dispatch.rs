@@ -69,7 +69,6 @@ pub(crate) fn dispatch(engine: &mut Engine, work: &mut Work, mut command: Comman
         }
         Command::Decide { drift, accept } => engine.decide(work, drift, accept),
         Command::DecideAll(decision) => engine.decide_all(work, &decision),
-        Command::ReportVersion { .. } | Command::UseVersion(_) => Reply::Done,
         Command::PutPlaces { channel, places, sums } => {
             engine.put_places(work, &channel, places, sums)
         }

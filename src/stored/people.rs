@@ -101,7 +101,6 @@ pub enum PeopleRequest {
     /// Ends a session.
     SignOut(Key),
     /// Sets or removes a person's second factor, and ends their other sessions.
-    #[serde(rename = "since 5: SetSecondFactor")]
     SetSecondFactor {
         /// The person.
         name: String,
@@ -153,7 +152,6 @@ pub enum PeopleRejection {
     /// The name or the password is wrong.
     WrongLogin,
     /// The one-time code is missing, wrong or used.
-    #[serde(rename = "since 5: WrongCode")]
     WrongCode,
 }
 

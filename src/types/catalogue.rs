@@ -40,7 +40,6 @@ pub enum CatalogueFact {
         began: Millis,
     },
     /// A poll of changed products has ended.
-    #[serde(rename = "since 4: Polled")]
     Polled {
         /// When it began, by the clock of its node.
         began: Millis,

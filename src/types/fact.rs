@@ -120,10 +120,8 @@ pub enum Fact<T = String> {
         order: String,
     },
     /// The channel holds the units of an order until it is paid, and does not lower its quantities for them.
-    #[serde(rename = "since 3: Held")]
     Held(UnpaidOrder),
     /// Only so many units of these lines will still be shipped. Their other open units did not go back on sale.
-    #[serde(rename = "since 3: Remaining")]
     Remaining {
         /// The channel's id of the order.
         order: String,
@@ -132,19 +130,14 @@ pub enum Fact<T = String> {
         lines: Vec<RemainingUnits>,
     },
     /// An event that only an ERP reports.
-    #[serde(rename = "since 3: Erp")]
     Erp(ErpFact),
     /// News of the channel's catalogue.
-    #[serde(rename = "since 3: Catalogue")]
     Catalogue(CatalogueFact),
     /// The channel asks to erase buyers' data.
-    #[serde(rename = "since 4: Erase")]
     Erase(ErasureRequest),
     /// News of the stock that the channel keeps for the seller.
-    #[serde(rename = "since 4: Mirror")]
     Mirror(MirrorFact),
     /// The earlier facts of this delivery cancel units, and only the fetched order says why. It must be the last fact.
-    #[serde(rename = "since 5: ReasonOmitted")]
     ReasonOmitted {
         /// The channel's id of the order.
         order: String,
@@ -152,7 +145,6 @@ pub enum Fact<T = String> {
         version: u64,
     },
     /// The earlier facts of this delivery cancel units that the seller does not have.
-    #[serde(rename = "since 5: OutOfStock")]
     OutOfStock {
         /// The channel's id of the order.
         order: String,
@@ -162,7 +154,6 @@ pub enum Fact<T = String> {
         lines: Vec<(String, i64)>,
     },
     /// The shop reports who changed a quantity. In a poll, it must precede [`Fact::Looked`].
-    #[serde(rename = "since 5: Written")]
     Written(StockWrite),
 }
 

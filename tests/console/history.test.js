@@ -80,13 +80,3 @@ test("settings are listed in plain words", async () => {
   await press("Undo this change");
   await sees(page, /undone: Paused updates/i);
 });
-
-test("the button of release 0.4 warns about units that may have been put back", async () => {
-  await node.run("stock", "transfer", "SIM-002", "6", "--to", "north", "--reference", "T-9");
-  await node.run("stock", "adjust", "SIM-002", "1", "--location", "main", "--reason", "found");
-  const shown = await page.evaluate(async () => {
-    const response = await fetch("/console/receive/all", { method: "POST", body: new URLSearchParams({ reference: "T-9" }) });
-    return response.text();
-  });
-  assert.match(shown, /Received: 6 units\.\nWarning: .*may have been put back/);
-});

@@ -12,7 +12,9 @@ use testkit::{Cluster, Node, TOKEN, until, until_true};
 use crate::clerk::{Clerk, IN_QUOTAS, RECEIVED, RESERVED, RequestBook};
 
 /// The words by which the old release names the cure when it meets newer data.
-pub(crate) const CURE: &str = "install the release of the other nodes";
+const CURE: &str = "install the release of the other nodes";
+/// The words by which a node names the cure when a peer runs another release.
+const SAME: &str = "install the same release on all nodes";
 /// The pause between two orders of one sender.
 const ORDER_PACE: Duration = Duration::from_millis(80);
 /// Log entries that a node with a short log keeps behind its snapshot.
@@ -33,17 +35,6 @@ impl Release {
         match self {
             Self::Old => std::env::var_os("RELEASED").expect("run `make test-upgrade`").into(),
             Self::New => testkit::program(),
-        }
-    }
-
-    /// The latest version of commands that it knows.
-    pub(crate) fn version(self) -> u32 {
-        match self {
-            Self::Old => std::env::var("RELEASED_COMMAND_VERSION")
-                .expect("run `make test-upgrade`")
-                .parse()
-                .unwrap(),
-            Self::New => state::machine::versions::LATEST_KNOWN,
         }
     }
 
@@ -69,11 +60,6 @@ impl Release {
         })
         .await;
     }
-}
-
-/// Returns true if this build has a later version of commands than the old release.
-pub(crate) fn has_switch() -> bool {
-    Release::New.version() > Release::Old.version()
 }
 
 /// Gives a node the settings of these tests.
@@ -139,10 +125,6 @@ impl Fleet {
         let clerk = Clerk::start(&requests, cluster.nodes.iter().map(Node::admin).collect());
         let fleet = Self { cluster, orders, requests, senders: Some(Senders { webhooks, clerk }) };
         fleet.work().await;
-        until_true("RELEASED has the version of the release in FROM", async || {
-            fleet.has_reported(0, Release::Old).await
-        })
-        .await;
         fleet
     }
 
@@ -174,47 +156,42 @@ impl Fleet {
         node.start().await;
     }
 
-    /// Installs a release on a node as the page on upgrades says, and waits until the node has reported its version.
-    pub(crate) async fn install(&mut self, n: usize, release: Release) {
-        self.restart(n, release).await;
+    /// Waits until a node takes writes.
+    pub(crate) async fn ready(&self, n: usize) {
         until_true("the node is ready", async || {
             let response = self.node(n).api("GET", "/readyz?leader", &[], "").await;
             response.is_ok_and(|response| response.status == 200)
         })
         .await;
-        until_true("its version is reported", async || self.has_reported(n, release).await).await;
     }
 
-    /// Returns true if a node runs, and knows that the cluster has its report of a release.
-    pub(crate) async fn has_reported(&self, n: usize, release: Release) -> bool {
-        let status = self.node(n).try_get("/cluster/status").await;
-        status.is_some_and(|status| status["members"][n]["command_version"] == release.version())
-    }
-
-    /// Waits until all running nodes use the version of this build.
-    pub(crate) async fn switched(&self) {
-        for node in self.cluster.nodes.iter().filter(|node| node.runs()) {
-            until_true("the cluster uses the new version", async || {
-                node.get("/cluster/status").await["command_version"] == Release::New.version()
-            })
-            .await;
+    /// Upgrades these nodes, which must be a majority, and lets the cluster work after the switch.
+    pub(crate) async fn upgrade(&mut self, nodes: &[usize]) {
+        for &n in nodes {
+            self.restart(n, Release::New).await;
         }
-    }
-
-    /// Upgrades all nodes, and lets the cluster work after the switch.
-    pub(crate) async fn upgrade(&mut self) {
-        for n in 0..3 {
-            self.install(n, Release::New).await;
+        for &n in nodes {
+            self.ready(n).await;
         }
-        self.switched().await;
         self.work().await;
     }
 
-    /// Asserts that all nodes use the version of the old release.
-    pub(crate) async fn assert_not_switched(&self) {
-        for n in 0..3 {
-            assert_eq!(self.status(n).await["command_version"], Release::Old.version());
-        }
+    /// Asserts that a node has no leader, names the cure in its status, and stores a webhook.
+    pub(crate) async fn assert_waits(&self, n: usize) {
+        let node = self.node(n);
+        until_true("the node says what it waits for", async || {
+            self.status(n).await["members"].to_string().contains(SAME)
+        })
+        .await;
+        until_true("the node is not ready for writes", async || {
+            node.api("GET", "/readyz?leader", &[], "").await.unwrap().status == 503
+        })
+        .await;
+        let (book, door) = (Book::default(), Doors::new(&[node.public()]));
+        let webhooks = Traffic::paced(&book, &door, 1, ORDER_PACE, &Http::new());
+        webhooks.more(5).await;
+        webhooks.stop().await;
+        self.orders.take_in(&book);
     }
 
     /// Makes a node the leader.
@@ -247,11 +224,10 @@ impl Fleet {
         index
     }
 
-    /// Asks each node to verify the cluster. The command line alternates between the releases.
+    /// Asks each node to verify the cluster.
     pub(crate) async fn verify(&self) {
-        let releases = [Release::Old, Release::New].into_iter().cycle();
-        for (node, release) in self.cluster.nodes.iter().zip(releases) {
-            release.verify(node).await;
+        for node in &self.cluster.nodes {
+            Release::New.verify(node).await;
         }
     }
 
@@ -262,7 +238,8 @@ impl Fleet {
         node.program = Release::Old.program();
         node.spawn();
         until_true("the old release stops", async || node.has_ended()).await;
-        assert_cure(&node.log()[logged..]);
+        let said = &node.log()[logged..];
+        assert!(said.contains(CURE), "the old release does not say `{CURE}`, but:\n{said}");
     }
 
     /// Stops the traffic, takes the quotas back, and waits until all nodes have applied everything.
@@ -291,8 +268,4 @@ impl Fleet {
         self.verify().await;
         self.check_ledger(self.node(2)).await
     }
-}
-
-pub(crate) fn assert_cure(said: &str) {
-    assert!(said.contains(CURE), "the old release does not say `{CURE}`, but:\n{said}");
 }

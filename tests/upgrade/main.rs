@@ -1,8 +1,7 @@
 //! Promise: a cluster of an earlier release is upgraded node by node while it works, and loses or repeats nothing.
 //!
 //! These tests run the real program of that release beside this build. `make test-upgrade` builds it and starts them.
-//! The *switch* is the log entry from which the cluster uses the new version of commands. There is none if both
-//! programs know the same version.
+//! The *switch* is the first log entry of this build.
 //!
 //! | module | holds |
 //! | --- | --- |

@@ -1,12 +1,7 @@
 //! Encodes values for the disk and for peers. This is the only file that names bincode.
 //!
-//! Every encoded value begins with its format: the oldest one that holds it. A value that uses no field or variant
-//! of a later release is of [`FORMAT`], byte for byte as release 0.2 writes it; [`formats`] says how later ones are
-//! marked. So older nodes read and hash everything alike for as long as nobody uses what they lack. An unknown format
-//! is refused, never guessed at.
-//!
-//! Formats 1 and 2 lay out all values of this crate in the same way, but the replicated state and its rules differ.
-//! So the state machine asks for the format of a command or a snapshot by [`format_of`].
+//! Every encoded value begins with its format. This release writes [`FORMAT`], and reads all earlier ones; [`formats`]
+//! says how the fields that they lack are marked. An unknown format is refused, never guessed at.
 
 use std::io::{Read, Write};
 use std::marker::PhantomData;
@@ -16,7 +11,6 @@ use bincode::de::read::Reader;
 use bincode::enc::write::SizeWriter;
 use bincode::error::{DecodeError, EncodeError};
 use bincode::serde::{self as binary, OwnedSerdeDecoder};
-use formats::Writer;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -29,12 +23,10 @@ mod reader;
 pub use pieces::{decode_chunks, encode_chunks};
 use reader::{BoundedStream, Reading, Source};
 
-/// The first byte of a value that uses nothing of a later format.
-pub const FORMAT: u8 = formats::BASE;
-/// The newest format that this release knows.
-pub const NEWEST_FORMAT: u8 = formats::NEWEST;
-/// The first byte of values of release 0.1, which are still read.
-pub const LEGACY_FORMAT: u8 = 1;
+/// The first byte of each value that this release writes.
+pub const FORMAT: u8 = formats::CURRENT;
+/// The format of release 0.1. It lays out the values of this crate as all later formats do.
+pub const FIRST_FORMAT: u8 = 1;
 
 /// The most bytes in memory that a value given to [`decode`] may claim to need.
 ///
@@ -52,20 +44,12 @@ pub enum CodecError {
     Empty,
     /// The value was written in a format that this release does not know.
     #[error(
-        "format {found} is not known to this release, which reads formats {LEGACY_FORMAT} to {NEWEST_FORMAT}: if a \
+        "format {found} is not known to this release, which reads formats {FIRST_FORMAT} to {FORMAT}: if a \
          later release wrote it, install that one"
     )]
     Format {
         /// The format byte that was found.
         found: u8,
-    },
-    /// The value uses a field or a variant that the format lacks.
-    #[error("the value needs format {needed}, and format {format} is in use")]
-    Lossy {
-        /// The format that was asked for.
-        format: u8,
-        /// The oldest format that holds the value.
-        needed: u8,
     },
     /// More bytes follow than the value needs, so it is probably a value of another type.
     #[error("{count} bytes follow the end of the value")]
@@ -84,7 +68,7 @@ pub enum CodecError {
     Io(#[from] std::io::Error),
 }
 
-/// Encodes a value in the oldest format that holds it, format byte first.
+/// Encodes a value, format byte first.
 ///
 /// # Panics
 /// If the type has no encoding: a sequence whose length serde does not know beforehand, or a `Serialize` that fails
@@ -99,24 +83,12 @@ pub fn encode_sized<T: Serialize>(value: &T) -> Vec<u8> {
 }
 
 fn encode_with_room<T: Serialize + ?Sized>(value: &T, room: usize) -> Vec<u8> {
-    let (mut bytes, written) = encode_lossy(NEWEST_FORMAT, value, room);
-    if written.needed() < written.marked() {
-        // Some fields have their defaults, and are left out.
-        return encode_lossy(written.needed(), value, bytes.len()).0;
-    }
-    if let Some(format) = bytes.first_mut() {
-        *format = written.needed();
-    }
-    bytes
+    let mut sink = Sink::new(room, None);
+    sink.encode(value).expect("derived types can be encoded, and memory takes the bytes");
+    sink.bytes
 }
 
-/// Like [`encode`], but in no older format than this one, so that values of one type can share an [`EncodedList`].
-pub fn encode_from<T: Serialize>(format: u8, value: &T) -> Vec<u8> {
-    let (bytes, written) = encode_lossy(format, value, FIRST_BYTES);
-    if written.needed() <= format { bytes } else { encode(value) }
-}
-
-/// The most bytes that [`encode`] gives for a value.
+/// The number of bytes that [`encode`] gives for a value.
 pub fn size<T: Serialize>(value: &T) -> usize {
     let mut counter = SizeWriter::default();
     let written = binary::encode_into_writer(value, &mut counter, standard());
@@ -126,46 +98,24 @@ pub fn size<T: Serialize>(value: &T) -> usize {
 /// A list of values that were encoded one by one.
 #[derive(Debug, Default)]
 pub struct EncodedList {
-    format: Option<u8>,
     count: u64,
     items: Vec<u8>,
 }
 
 impl EncodedList {
-    /// Returns true if an encoded value has the format of the others.
-    #[must_use]
-    pub fn takes(&self, item: &[u8]) -> bool {
-        self.format.is_none_or(|format| item.first() == Some(&format))
-    }
-
-    /// Appends an encoded value.
-    ///
-    /// # Panics
-    /// If the list does not [take](Self::takes) it.
+    /// Appends the output of [`encode`].
     pub fn push(&mut self, item: &[u8]) {
-        assert!(self.takes(item), "a list has one format");
-        self.format = item.first().copied();
         self.count += 1;
         self.items.extend_from_slice(item.get(1..).unwrap_or_default());
     }
 
-    /// Encodes a value that ends with an empty list, with this one in its place. All formats must write the other fields of
-    /// the value alike.
+    /// Encodes a value that ends with an empty list, with this one in its place.
     pub fn encode_in<T: Serialize>(&self, value: &T) -> Vec<u8> {
         let (head, count) = (encode(value), encode(&self.count));
         let fields = head.get(1..head.len().saturating_sub(1)).unwrap_or_default();
         let count = count.get(1..).unwrap_or_default();
-        [&[self.format.unwrap_or(FORMAT)], fields, count, &self.items].concat()
+        [&[FORMAT], fields, count, &self.items].concat()
     }
-}
-
-/// The value as an older format has it: later fields have their defaults. `None` if it has a later variant.
-pub fn downgrade<T: Serialize + DeserializeOwned>(format: u8, value: T) -> Option<T> {
-    let (bytes, written) = encode_lossy(format, &value, FIRST_BYTES);
-    if written.needed() <= format {
-        return Some(value);
-    }
-    if written.needed_by_variants() <= format { decode(&bytes).ok() } else { None }
 }
 
 /// The format in which a value was written.
@@ -178,44 +128,30 @@ pub fn format_of(bytes: &[u8]) -> Result<u8, CodecError> {
 /// Decodes the output of [`encode`]. All of `bytes` must be used, and the value may not claim more than [`LIMIT`].
 /// The value may borrow its texts from `bytes`.
 pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, CodecError> {
-    let (&format, rest) = bytes.split_first().ok_or(CodecError::Empty)?;
-    check_format(format)?;
-    let seed = Reading { inner: PhantomData, source: &Source { format, stream: None } };
-    let (value, used) =
-        binary::seed_decode_from_slice(seed, rest, bounded()).map_err(CodecError::Malformed)?;
-    match rest.len().saturating_sub(used) {
+    let (&format, mut rest) = bytes.split_first().ok_or(CodecError::Empty)?;
+    let value = decode_next(format, &mut rest)?;
+    match rest.len() {
         0 => Ok(value),
         count => Err(CodecError::Trailing { count }),
     }
 }
 
-/// Encodes a value of [`FORMAT`] into a stream, format byte first. The size is not limited.
-pub fn encode_into<T: Serialize + ?Sized>(value: &T, to: &mut dyn Write) -> Result<(), CodecError> {
-    encode_as(FORMAT, value, to)
-}
-
-/// Encodes a value of release 0.1 into a stream, with the format byte of that release.
-pub fn encode_legacy<T: Serialize + ?Sized>(
-    value: &T,
-    to: &mut dyn Write,
-) -> Result<(), CodecError> {
-    encode_as(LEGACY_FORMAT, value, to)
-}
-
-/// Encodes a value into a stream in a given format. Fails if that format does not hold all of the value.
-pub fn encode_as<T: Serialize + ?Sized>(
+/// Decodes a part of a value of this format, and moves `bytes` behind it.
+pub fn decode_next<'a, T: Deserialize<'a>>(
     format: u8,
-    value: &T,
-    to: &mut dyn Write,
-) -> Result<(), CodecError> {
-    let needed = Sink::new(format, FIRST_BYTES, Some(to)).encode(format, value)?.needed();
-    if needed > format.max(FORMAT) { Err(CodecError::Lossy { format, needed }) } else { Ok(()) }
+    bytes: &mut &'a [u8],
+) -> Result<T, CodecError> {
+    check_format(format)?;
+    let seed = Reading { inner: PhantomData, source: &Source { format, stream: None } };
+    let (value, used) =
+        binary::seed_decode_from_slice(seed, bytes, bounded()).map_err(CodecError::Malformed)?;
+    *bytes = bytes.get(used..).unwrap_or_default();
+    Ok(value)
 }
 
-fn encode_lossy<T: Serialize + ?Sized>(format: u8, value: &T, room: usize) -> (Vec<u8>, Writer) {
-    let mut sink = Sink::new(format, room, None);
-    let written = sink.encode(format, value);
-    (sink.bytes, written.expect("derived types can be encoded, and memory takes the bytes"))
+/// Encodes a value into a stream, format byte first. The size is not limited.
+pub fn encode_into<T: Serialize + ?Sized>(value: &T, to: &mut dyn Write) -> Result<(), CodecError> {
+    Sink::new(FIRST_BYTES, Some(to)).encode(value)
 }
 
 /// The encoder's output. It writes a byte or two at a time, so they are gathered here, and passed to a stream in blocks.
@@ -227,21 +163,15 @@ struct Sink<'a> {
 impl<'a> Sink<'a> {
     const BLOCK_BYTES: usize = 64 << 10;
 
-    fn new(format: u8, room: usize, stream: Option<&'a mut dyn Write>) -> Self {
+    fn new(room: usize, stream: Option<&'a mut dyn Write>) -> Self {
         let mut bytes = Vec::with_capacity(room);
-        bytes.push(format);
+        bytes.push(FORMAT);
         Self { bytes, stream }
     }
 
-    /// Writes a value without the fields that came after a format. Returns the writer, which knows what was left out.
-    fn encode<T: Serialize + ?Sized>(
-        &mut self,
-        format: u8,
-        value: &T,
-    ) -> Result<Writer, CodecError> {
-        let writer = Writer::new(format);
-        match binary::encode_into_writer(writer.of(value), &mut *self, standard()) {
-            Ok(()) => Ok(self.pass_on().map(|()| writer)?),
+    fn encode<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), CodecError> {
+        match binary::encode_into_writer(value, &mut *self, standard()) {
+            Ok(()) => Ok(self.pass_on()?),
             Err(EncodeError::Io { inner, .. }) => Err(CodecError::Io(inner)),
             Err(error) => Err(CodecError::Unencodable(error)),
         }
@@ -297,7 +227,7 @@ impl Reader for &BoundedStream<'_> {
 }
 
 fn check_format(found: u8) -> Result<(), CodecError> {
-    if (LEGACY_FORMAT..=NEWEST_FORMAT).contains(&found) {
+    if (FIRST_FORMAT..=FORMAT).contains(&found) {
         Ok(())
     } else {
         Err(CodecError::Format { found })
@@ -326,7 +256,6 @@ mod tests {
             note: Option<String>,
             sku: String,
         },
-        #[serde(rename = "since 3: Closed")]
         Closed,
     }
 
@@ -344,15 +273,14 @@ mod tests {
     // The inbox stores and proposes deliveries without encoding them again.
     #[test]
     fn a_list_of_encoded_values_is_the_encoded_list() {
-        for (format, count) in [(FORMAT, 1), (FORMAT, 300), (3, 300)] {
-            let mut values = vec![line(None); count];
-            values.extend((format > FORMAT).then(|| line(Some("late"))));
+        for count in [1, 300] {
+            let values =
+                [vec![line(Some("late")); count], vec![line(None), Grown::Closed]].concat();
             let mut list = EncodedList::default();
             for value in &values {
-                list.push(&encode_from(format, value));
+                list.push(&encode(value));
             }
             assert_eq!(list.encode_in(&(7, Vec::<Grown>::new())), encode(&(7, values)));
-            assert_eq!(list.takes(&encode_from(FORMAT, &Grown::Closed)), format > FORMAT);
         }
     }
 
@@ -367,33 +295,26 @@ mod tests {
         }
     }
 
-    // Older nodes could not read a type that has grown, would hash it differently, and their data could not be read.
+    // The data of earlier releases could not be read once a type has grown.
     #[test]
-    fn a_field_that_is_not_used_changes_no_byte() {
+    fn a_field_that_a_format_lacks_has_its_default() {
         let before = Before::Line { units: 300, sku: "MUG".into() };
-        let bytes = encode(&nested(before.clone(), before));
+        let mut bytes = encode(&nested(before.clone(), before));
+        bytes[0] = 2;
         let grown = nested(line(None), line(None));
-        assert_eq!(encode(&grown), bytes);
         assert_eq!(decode::<Nested<Grown>>(&bytes).unwrap(), grown);
         assert_eq!(decode_from::<Nested<Grown>>(&mut bytes.as_slice()).unwrap(), grown);
     }
 
-    // A field that was dropped on one node would make its state differ from the others.
     #[test]
-    fn a_later_field_or_variant_raises_the_format_and_is_never_lost() {
-        for later in [line(Some("chipped")), Grown::Closed] {
-            for value in [nested(line(None), later.clone()), nested(later.clone(), line(None))] {
-                let bytes = encode(&value);
-                assert_eq!(format_of(&bytes).unwrap(), 3);
-                assert_eq!(decode::<Nested<Grown>>(&bytes).unwrap(), value);
-                assert_eq!(decode_from::<Nested<Grown>>(&mut bytes.as_slice()).unwrap(), value);
-                let refused = encode_into(&value, &mut Vec::new());
-                assert!(matches!(refused, Err(CodecError::Lossy { format: 2, needed: 3 })));
-            }
+    fn a_later_field_is_read_from_its_format_on() {
+        let value = nested(line(None), line(Some("chipped")));
+        let mut bytes = encode(&value);
+        for format in 3..=FORMAT {
+            bytes[0] = format;
+            assert_eq!(decode::<Nested<Grown>>(&bytes).unwrap(), value);
+            assert_eq!(decode_from::<Nested<Grown>>(&mut bytes.as_slice()).unwrap(), value);
         }
-        assert_eq!(downgrade(FORMAT, line(Some("chipped"))), Some(line(None)));
-        assert_eq!(downgrade(FORMAT, Grown::Closed), None);
-        assert_eq!(downgrade(3, Grown::Closed), Some(Grown::Closed));
     }
 
     // A decoder that guesses would read a future format as today's, or a longer value as a shorter one.
@@ -405,8 +326,8 @@ mod tests {
 
         assert!(matches!(decode::<u64>(&[]), Err(CodecError::Empty)));
         let mut newer = bytes.clone();
-        newer[0] = NEWEST_FORMAT + 1;
-        assert!(matches!(decode::<(u64, String)>(&newer), Err(CodecError::Format { found: 6 })));
+        newer[0] = FORMAT + 1;
+        assert!(matches!(decode::<(u64, String)>(&newer), Err(CodecError::Format { found: 7 })));
         let mut longer = bytes.clone();
         longer.push(0);
         assert!(matches!(decode::<(u64, String)>(&longer), Err(CodecError::Trailing { count: 1 })));
@@ -477,12 +398,7 @@ mod tests {
         let value = (1_u8, 300_u64, Some("a".to_owned()), vec![0_u8, 255]);
         let former = [1, 1, 251, 44, 1, 1, 1, 97, 2, 0, 255];
         assert_eq!(decode::<(u8, u64, Option<String>, Vec<u8>)>(&former).unwrap(), value);
-        assert_eq!(format_of(&former).unwrap(), LEGACY_FORMAT);
-        let bytes = encode(&value);
-        assert_eq!(bytes, [2, 1, 251, 44, 1, 1, 1, 97, 2, 0, 255]);
-        assert_eq!(format_of(&bytes).unwrap(), FORMAT);
-        let mut written = Vec::new();
-        encode_legacy(&value, &mut written).unwrap();
-        assert_eq!(written, former);
+        assert_eq!(format_of(&former).unwrap(), FIRST_FORMAT);
+        assert_eq!(encode(&value), [6, 1, 251, 44, 1, 1, 1, 97, 2, 0, 255]);
     }
 }

@@ -10,23 +10,22 @@ use std::thread;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::{CodecError, LIMIT, decode, decode_from, encode_as};
+use super::{CodecError, LIMIT, decode, decode_from, encode_into};
 
 /// The most threads that decode. More would wait for the one that reads.
 const THREADS_MAX: usize = 8;
 /// Values that may wait for each thread.
 const WAITING_MAX: usize = 16;
 
-/// Writes values in a given format.
+/// Writes values, each after its length.
 pub fn encode_chunks<T: Serialize>(
-    format: u8,
     chunks: impl Iterator<Item = T>,
     to: &mut dyn Write,
 ) -> Result<(), CodecError> {
     let mut bytes = Vec::new();
     for chunk in chunks {
         bytes.clear();
-        encode_as(format, &chunk, &mut bytes)?;
+        encode_into(&chunk, &mut bytes)?;
         to.write_all(&u64::try_from(bytes.len()).map_err(io::Error::other)?.to_le_bytes())?;
         to.write_all(&bytes)?;
     }
@@ -82,12 +81,11 @@ fn deal(from: &mut dyn Read, threads: &[SyncSender<Vec<u8>>]) -> Result<(), Code
 mod tests {
     use std::sync::Mutex;
 
-    use super::super::FORMAT;
     use super::*;
 
     fn written(chunks: &[String]) -> Vec<u8> {
         let mut bytes = Vec::new();
-        encode_chunks(FORMAT, chunks.iter(), &mut bytes).unwrap();
+        encode_chunks(chunks.iter(), &mut bytes).unwrap();
         bytes
     }
 

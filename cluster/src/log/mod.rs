@@ -162,6 +162,11 @@ impl RaftLog {
         reading.await.map_err(io::Error::other)?
     }
 
+    /// The index of the last entry that is known to be committed.
+    pub(crate) fn committed(&self) -> Option<u64> {
+        self.state().committed.map(|id| id.index)
+    }
+
     /// The last purged entry.
     pub(crate) fn purged(&self) -> Option<form::LogId> {
         self.state().purged.map(Into::into)

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, RwLock};
 use openraft::testing::log::{StoreBuilder, Suite};
 use tempfile::TempDir;
 use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
 
 use super::{Closed, RaftLog};
 use crate::machine::adapter::RaftAdapter;
@@ -63,7 +64,8 @@ impl StoreBuilder<TypeConfig, RaftLog, RaftAdapter> for SuiteBuilder {
         let (log, closed) = RaftLog::open(&dir.path().join("log"), 1).unwrap();
         let files = Arc::new(Files::open(&dir.path().join("snapshots")).unwrap());
         let (progress, _) = watch::channel(crate::machine::adapter::AppliedProgress::default());
-        let adapter = RaftAdapter::new(Arc::new(RwLock::new(Nothing)), files, progress);
+        let (machine, stop) = (Arc::new(RwLock::new(Nothing)), CancellationToken::new());
+        let adapter = RaftAdapter::new(machine, files, progress, None, stop);
         self.opened.lock().unwrap().push((closed, dir));
         Ok(((), log, adapter.unwrap()))
     }

@@ -8,11 +8,13 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, Raf
 use openraft::{OptionalSend, alias};
 use parking_lot::Mutex;
 use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
 
-use super::applier::{Applier, Stamped};
+use super::applier::{self, Applier, Stamped};
 use super::files::{Files, Prepared, SnapshotHeader, StoredSnapshot};
 use super::shared::{SharedMachine, TakeOver};
 use super::{Halt, Snapshot};
+use crate::durable;
 use crate::types::{Blob, LogId, Payload, SnapshotMeta, StoredMembership, TypeConfig};
 
 /// The most entries that are applied under one lock.
@@ -44,6 +46,12 @@ pub(crate) struct RaftAdapter {
     applied: Option<LogId>,
     members: StoredMembership,
     progress: watch::Sender<AppliedProgress>,
+    /// The last entry that the log had as committed at the start. Raft applies the entries up to it before it runs.
+    committed_at_start: Option<u64>,
+    /// True while the applier may have batches that nobody waits for.
+    has_backlog: bool,
+    /// Drops these batches.
+    stop: CancellationToken,
     /// True while a snapshot is due but the disk has no room for it.
     deferred: bool,
     /// Locked while commands are applied.
@@ -57,6 +65,8 @@ impl RaftAdapter {
         machine: Arc<dyn SharedMachine>,
         files: Arc<Files>,
         progress: watch::Sender<AppliedProgress>,
+        committed_at_start: Option<u64>,
+        stop: CancellationToken,
     ) -> io::Result<Self> {
         let (applier, members) = (Applier::start()?, StoredMembership::default());
         Ok(Self {
@@ -66,6 +76,9 @@ impl RaftAdapter {
             applied: None,
             members,
             progress,
+            committed_at_start,
+            has_backlog: false,
+            stop,
             deferred: false,
             applying: Arc::default(),
         })
@@ -87,15 +100,23 @@ impl RaftAdapter {
             at_ms = at_ms.max(command.at_ms);
             command.at_ms = at_ms;
         }
-        let replies = if commands.is_empty() {
-            Vec::new()
-        } else {
-            let _applying = self.applying.lock().await;
-            self.applier.apply(Arc::clone(&self.machine), commands).await?
-        };
         self.applied = last.or(self.applied);
         self.members = members.unwrap_or_else(|| self.members.clone());
         let index = self.applied.map(|id| id.index);
+        let is_slow = |command: &Stamped| self.machine.is_slow(&command.bytes);
+        if index <= self.committed_at_start && (self.has_backlog || commands.iter().any(is_slow)) {
+            self.progress.send_modify(|progress| progress.at_ms = at_ms);
+            self.apply_in_background(commands, index);
+            return Ok(());
+        }
+        self.finish_backlog().await?;
+        let replies = if commands.is_empty() {
+            Vec::new()
+        } else {
+            let (_applying, machine) = (self.applying.lock().await, Arc::clone(&self.machine));
+            let applied = self.applier.run(move || applier::apply(&*machine, &commands));
+            applied.await?.map_err(io::Error::other)?
+        };
         self.progress.send_replace(AppliedProgress { index, at_ms });
         let mut replies = replies.into_iter();
         for (is_command, responder) in waiting {
@@ -103,6 +124,38 @@ impl RaftAdapter {
             if let Some(responder) = responder {
                 responder.send(Blob::from(reply));
             }
+        }
+        Ok(())
+    }
+
+    /// Lets the node start before a slow machine has applied a batch of its log.
+    fn apply_in_background(&mut self, commands: Vec<Stamped>, index: Option<u64>) {
+        let (machine, applying) = (Arc::clone(&self.machine), Arc::clone(&self.applying));
+        let (progress, is_last) = (self.progress.clone(), index == self.committed_at_start);
+        self.has_backlog = true;
+        let stop = self.stop.clone();
+        self.applier.spawn(move || {
+            if stop.is_cancelled() {
+                return;
+            }
+            let _applying = applying.blocking_lock();
+            let batch = Some(commands).filter(|commands| !commands.is_empty());
+            for commands in batch.into_iter().chain(is_last.then(Vec::new)) {
+                if let Err(error) = applier::apply(&*machine, &commands) {
+                    durable::halt("the log cannot be replayed", &error);
+                }
+            }
+            progress.send_modify(|progress| progress.index = index);
+        });
+    }
+
+    async fn finish_backlog(&mut self) -> io::Result<()> {
+        if self.has_backlog {
+            self.applier.run(|| ()).await?;
+            if self.stop.is_cancelled() {
+                return Err(io::Error::other("the node stops before its log is replayed"));
+            }
+            self.has_backlog = false;
         }
         Ok(())
     }
@@ -161,7 +214,7 @@ impl RaftStateMachine<TypeConfig> for RaftAdapter {
                 self.apply_batch(std::mem::take(&mut batch)).await?;
             }
         }
-        self.apply_batch(batch).await
+        if batch.last.is_some() { self.apply_batch(batch).await } else { Ok(()) }
     }
 
     /// Returns nothing if the disk has no room for a snapshot. The log then grows until it has, and the node goes on.
@@ -176,11 +229,17 @@ impl RaftStateMachine<TypeConfig> for RaftAdapter {
 
     /// Nothing is applied during this call, so the state and the header belong to the same index.
     async fn get_snapshot_builder(&mut self) -> SnapshotWriter {
-        let state = Mutex::new(Some(self.machine.snapshot()));
+        let machine = Arc::clone(&self.machine);
+        let state = match self.finish_backlog().await {
+            Ok(()) => self.applier.run(move || machine.snapshot()).await,
+            Err(error) => Err(error),
+        };
+        let state = Mutex::new(Some(state.map_err(Halt::from).flatten()));
         SnapshotWriter { state, header: self.header(), files: Arc::clone(&self.files) }
     }
 
     async fn install_snapshot(&mut self, _: &SnapshotMeta, data: SnapshotData) -> io::Result<()> {
+        self.finish_backlog().await?;
         let (machine, files) = (Arc::clone(&self.machine), Arc::clone(&self.files));
         let header = blocking(move || {
             let (stored, state) = match data {

@@ -4,7 +4,7 @@
 //! keeps the state in one heap.
 
 use std::io;
-use std::sync::{Arc, mpsc};
+use std::sync::mpsc;
 
 use bytes::Bytes;
 use tokio::sync::oneshot;
@@ -19,47 +19,39 @@ pub(super) struct Stamped {
     pub(super) bytes: Bytes,
 }
 
-impl Stamped {
-    fn entry(&self) -> CommittedCommand<'_> {
-        CommittedCommand { index: self.index, at_ms: self.at_ms, command: &self.bytes }
-    }
+/// Applies commands to a machine, and returns its replies.
+pub(super) fn apply(machine: &dyn SharedMachine, all: &[Stamped]) -> Result<Vec<Vec<u8>>, Halt> {
+    let entries = all.iter().map(|Stamped { index, at_ms, bytes }| CommittedCommand {
+        index: *index,
+        at_ms: *at_ms,
+        command: bytes,
+    });
+    machine.apply(&entries.collect::<Vec<_>>())
 }
 
-/// A batch for the thread. Each job brings the machine, so that the idle thread does not keep it alive.
-struct ApplyJob {
-    machine: Arc<dyn SharedMachine>,
-    commands: Vec<Stamped>,
-    done: oneshot::Sender<Result<Vec<Vec<u8>>, Halt>>,
-}
-
-/// The handle of the thread, which ends when this is dropped.
-pub(super) struct Applier(mpsc::Sender<ApplyJob>);
+/// The handle of the thread, which runs jobs in order. It ends when this is dropped.
+pub(super) struct Applier(mpsc::Sender<Box<dyn FnOnce() + Send>>);
 
 impl Applier {
     pub(super) fn start() -> io::Result<Self> {
-        let (jobs, waiting) = mpsc::channel();
-        let run = move || {
-            for ApplyJob { machine, commands, done } in waiting {
-                let entries: Vec<_> = commands.iter().map(Stamped::entry).collect();
-                let replies = machine.apply(&entries);
-                drop(machine);
-                let _ = done.send(replies);
-            }
-        };
+        let (jobs, waiting) = mpsc::channel::<Box<dyn FnOnce() + Send>>();
+        let run = move || waiting.iter().for_each(|job| job());
         std::thread::Builder::new().name("raft-apply".to_owned()).spawn(run)?;
         Ok(Self(jobs))
     }
 
-    /// Applies commands to a machine, and returns its replies.
-    pub(super) async fn apply(
+    /// Queues a job, and does not wait for it.
+    pub(super) fn spawn(&self, job: impl FnOnce() + Send + 'static) {
+        let _ = self.0.send(Box::new(job));
+    }
+
+    /// Runs a job after all earlier ones, and returns its result.
+    pub(super) async fn run<T: Send + 'static>(
         &self,
-        machine: Arc<dyn SharedMachine>,
-        commands: Vec<Stamped>,
-    ) -> io::Result<Vec<Vec<u8>>> {
-        let (done, replies) = oneshot::channel();
-        // After a panic of the thread, the job is dropped with `done`.
-        let _ = self.0.send(ApplyJob { machine, commands, done });
-        let panicked = |_| io::Error::other("the machine panicked");
-        replies.await.map_err(panicked)?.map_err(io::Error::other)
+        job: impl FnOnce() -> T + Send + 'static,
+    ) -> io::Result<T> {
+        let (done, result) = oneshot::channel();
+        self.spawn(move || drop(done.send(job())));
+        result.await.map_err(|_| io::Error::other("the machine panicked"))
     }
 }

@@ -313,6 +313,11 @@ impl StoredSnapshot {
         Err(Halt("it does not match its checksum".to_owned()))
     }
 
+    /// The size of the machine's state.
+    pub(crate) const fn bytes(&self) -> u64 {
+        self.body.1 - self.body.0
+    }
+
     /// The machine's state, in local form.
     pub(crate) fn body(&self) -> impl Read + use<> {
         let (from, to) = self.body;

@@ -35,6 +35,17 @@ impl From<std::io::Error> for Halt {
 /// The replicated state. Equal entries must have equal effects and equal replies on all nodes. So there may be no
 /// clock, no random number and no order of a hash map.
 pub trait StateMachine: Send + Sync + 'static {
+    /// Returns true if a command, were it the next, may take long to apply. A starting node then applies the rest of its log in the
+    /// background, and ends that with an empty batch.
+    fn is_slow(&self, _command: &[u8]) -> bool {
+        false
+    }
+
+    /// Slow work that precedes the `apply` of the same entries. Others may read meanwhile.
+    fn prepare(&self, _entries: &[CommittedCommand<'_>]) -> Result<(), Halt> {
+        Ok(())
+    }
+
     /// Applies entries in order, and returns one reply for each. Raft's own entries are not passed to this function.
     fn apply(&mut self, entries: &[CommittedCommand<'_>]) -> Result<Vec<Vec<u8>>, Halt>;
 
@@ -43,7 +54,7 @@ pub trait StateMachine: Send + Sync + 'static {
         None
     }
 
-    /// A cheap handle on the current state. Another thread writes it to disk while `apply` goes on.
+    /// A handle on the current state. Another thread writes it to disk while `apply` goes on.
     fn snapshot(&self) -> Box<dyn Snapshot>;
 
     /// Reads a snapshot in local form; this may be slow. Returns a closure that swaps the new state in. The closure

@@ -7,6 +7,7 @@ use super::{CommittedCommand, Halt, Snapshot, SnapshotTransfer, StateMachine};
 
 /// Writers hold the lock for one bounded batch at a time, so readers wait for one batch at most.
 pub(crate) trait SharedMachine: Send + Sync {
+    fn is_slow(&self, command: &[u8]) -> bool;
     fn apply(&self, entries: &[CommittedCommand<'_>]) -> Result<Vec<Vec<u8>>, Halt>;
     fn snapshot(&self) -> Result<Box<dyn Snapshot>, Halt>;
     /// Reads a snapshot; this may be slow. The machine does not change until the returned state is swapped in.
@@ -30,7 +31,12 @@ impl std::fmt::Debug for TakeOver {
 }
 
 impl<M: StateMachine> SharedMachine for RwLock<M> {
+    fn is_slow(&self, command: &[u8]) -> bool {
+        RwLock::read(self).is_ok_and(|machine| machine.is_slow(command))
+    }
+
     fn apply(&self, entries: &[CommittedCommand<'_>]) -> Result<Vec<Vec<u8>>, Halt> {
+        RwLock::read(self).map_err(poisoned)?.prepare(entries)?;
         let (replies, afterwards) = {
             let mut machine = self.write().map_err(poisoned)?;
             (machine.apply(entries)?, machine.afterwards())

@@ -26,13 +26,20 @@ use crate::config::ClusterId;
 pub(crate) const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
 /// The protocol that the HTTP connection is upgraded to.
 pub(crate) const UPGRADE_TO: &str = "stockraft-peer";
-/// The header in which each side names its cluster. Releases before 0.4 neither send nor read it.
+/// The header in which the accepting side names its [`PROTOCOL`].
+pub(crate) const PROTOCOL_HEADER: &str = "stockraft-protocol";
+/// The header in which each side names its cluster.
 pub(crate) const CLUSTER: &str = "stockraft-cluster";
 /// Its value in the response of a node that belongs to no cluster.
 pub(crate) const NO_CLUSTER: &str = "none";
 /// The reason for the status 409.
 pub(crate) const OTHER_CLUSTER: &str =
     "it belongs to another cluster, such as a restored copy or its original";
+
+/// The reason why nodes of different releases refuse each other.
+#[derive(Debug, thiserror::Error)]
+#[error("it runs another release of stockraft: install the same release on all nodes")]
+pub(crate) struct OtherRelease;
 
 /// Opens connections to peers.
 pub(crate) struct Dialer {
@@ -146,6 +153,8 @@ async fn upgrade(io: Box<dyn Io>, cluster_id: Option<String>) -> io::Result<Box<
         return Err(io::Error::new(io::ErrorKind::PermissionDenied, OTHER_CLUSTER));
     } else if response.status() != StatusCode::SWITCHING_PROTOCOLS {
         return Err(io::Error::other(format!("no upgrade: {}", response.status())));
+    } else if response.headers().get(PROTOCOL_HEADER) != Some(&PROTOCOL.into()) {
+        return Err(io::Error::new(io::ErrorKind::PermissionDenied, OtherRelease));
     }
     let upgraded = hyper::upgrade::on(response).await.map_err(io::Error::other)?;
     Ok(Box::new(TokioIo::new(upgraded)))

@@ -16,8 +16,9 @@ use crate::form::{Invalid, LogEntryForm, LogId, Vote};
 use crate::machine::files::SnapshotHeader;
 use crate::types::{Blob, Member, TypeConfig};
 
-/// The version of everything in this file.
-pub(crate) const PROTOCOL: u32 = 2;
+/// Names a release to its peers. It is the release's format, and was 2 up to release 0.5.
+#[expect(clippy::as_conversions, reason = "`From` is not available in a constant")]
+pub(crate) const PROTOCOL: u32 = formats::CURRENT as u32;
 
 /// The most entries that a [`Hint`] may name. openraft names up to 8.
 const HINT_IDS_MAX: u64 = 64;
@@ -386,8 +387,8 @@ mod tests {
     #[test]
     fn the_greeting_keeps_its_layout() {
         let hello = Hello { protocol: PROTOCOL, from: 2, to: 3, purpose: Purpose::Forward };
-        assert_eq!(encode(&hello), [2, 2, 2, 3, 3]);
-        assert_eq!(encode(&Welcome::No("x".to_owned())), [2, 1, 1, b'x']);
+        assert_eq!(encode(&hello), [6, 6, 2, 3, 3]);
+        assert_eq!(encode(&Welcome::No("x".to_owned())), [6, 1, 1, b'x']);
     }
 
     // Without the leader's vote, voters refuse its heir until their leases end. Without the hint, a leader needs many

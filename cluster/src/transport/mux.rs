@@ -1,6 +1,7 @@
 //! Makes many calls at once over one connection to a peer, and reconnects when the connection is lost.
 
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
 use super::backoff::Backoff;
-use super::dial::Dialer;
+use super::dial::{Dialer, OtherRelease};
 use super::message::{CallResponse, PeerCall, PeerReply, PeerRequest, Purpose};
 use super::tls;
 use super::wire::{self, Wire};
@@ -175,7 +176,9 @@ fn record(peer_failure: &mut Option<PeerFailure>, error: &io::Error) -> bool {
     let failure = PeerFailure {
         reason: rejection.unwrap_or_else(|| error.to_string()),
         is_certificate,
-        is_other_release: false,
+        is_other_release: error
+            .get_ref()
+            .is_some_and(<dyn Error + Send + Sync>::is::<OtherRelease>),
     };
     peer_failure.replace(failure.clone()) != Some(failure)
 }

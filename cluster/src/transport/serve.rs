@@ -22,7 +22,9 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::dial::{CLUSTER, DIAL_TIMEOUT, Dialer, NO_CLUSTER, OTHER_CLUSTER, UPGRADE_TO};
+use super::dial::{
+    CLUSTER, DIAL_TIMEOUT, Dialer, NO_CLUSTER, OTHER_CLUSTER, PROTOCOL_HEADER, UPGRADE_TO,
+};
 use super::message::{Hello, PROTOCOL, Purpose, Welcome};
 use super::room::{ConnectionSet, ConnectionSlot};
 use super::session::Services;
@@ -182,6 +184,7 @@ impl Server {
                     (CONNECTION, hyper::header::HeaderValue::from_static("upgrade")),
                     (UPGRADE, hyper::header::HeaderValue::from_static(UPGRADE_TO)),
                 ]);
+                response.headers_mut().insert(PROTOCOL_HEADER, PROTOCOL.into());
                 response
             }
             (&Method::GET, "/peer") => {
@@ -276,9 +279,10 @@ impl Server {
     fn check(&self, hello: &Hello, certificate: Option<&CertificateDer<'_>>) -> Result<(), String> {
         if hello.protocol != PROTOCOL {
             return Err(format!(
-                "node {} speaks protocol {} and node {} speaks protocol {PROTOCOL}: stop all nodes of the cluster, \
-                 install the same release on each, and start them",
-                hello.from, hello.protocol, self.id
+                "node {} runs stockraft {} and node {} runs another release: install the same release on all nodes",
+                self.id,
+                env!("CARGO_PKG_VERSION"),
+                hello.from
             ));
         }
         if hello.to != self.id {

@@ -37,11 +37,10 @@ pub(crate) fn open(mut wire: Wire) -> Wire {
     wire
 }
 
-/// Sends a message of the handshake. It uses the format of release 0.1, so that nodes of that release can read why
-/// they are refused.
+/// Sends a message of the handshake. It has the first format, so that a node of any release can read why it is refused.
 pub(crate) async fn greet<T: Serialize>(wire: &mut Wire, message: &T) -> io::Result<()> {
-    let mut frame = Vec::new();
-    codec::encode_legacy(message, &mut frame).map_err(io::Error::other)?;
+    let mut frame = codec::encode(message);
+    frame.splice(..1, [codec::FIRST_FORMAT]);
     wire.send(Bytes::from(frame)).await
 }
 

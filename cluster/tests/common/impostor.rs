@@ -75,8 +75,9 @@ pub(crate) async fn upgrade(tcp: &mut TcpStream) -> io::Result<()> {
         head.push(tcp.read_u8().await?);
     }
     let upgrade = "HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\n\
-                   upgrade: stockraft-peer\r\n\r\n";
-    tcp.write_all(upgrade.as_bytes()).await
+                   upgrade: stockraft-peer\r\n";
+    let head = format!("{upgrade}stockraft-protocol: {}\r\n\r\n", cluster::codec::FORMAT);
+    tcp.write_all(head.as_bytes()).await
 }
 
 pub(crate) async fn frame(tcp: &mut TcpStream) -> io::Result<Vec<u8>> {

@@ -60,7 +60,7 @@ impl Stranger {
 
     /// Greets as node `from`, for one purpose. The node must accept.
     pub(crate) async fn greet(mut self, from: u64, to: u64, purpose: u32) -> io::Result<Self> {
-        self.send(&(2_u32, from, to, purpose)).await?;
+        self.send(&(u32::from(codec::FORMAT), from, to, purpose)).await?;
         let welcome = self.frame().await?;
         assert_eq!(codec::decode::<u32>(&welcome).unwrap(), 0, "it was not let in");
         Ok(self)

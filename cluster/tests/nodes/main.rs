@@ -18,4 +18,5 @@ mod rate;
 mod redial;
 mod removed;
 mod replaced;
+mod slow;
 mod stored;

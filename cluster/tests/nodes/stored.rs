@@ -166,7 +166,7 @@ async fn a_record_that_cannot_be_is_named_whatever_its_checksum_says() {
     let blank = |term: u64, index: u64| codec::encode(&((term, index), 0_u32));
     let cases: Vec<(&str, Vec<u8>, Vec<u8>)> = vec![
         ("an entry that claims 2^50 bytes", entry_key(70), huge.clone()),
-        ("an entry of a later release", entry_key(70), vec![codec::NEWEST_FORMAT + 1, 0]),
+        ("an entry of a later release", entry_key(70), vec![codec::FORMAT + 1, 0]),
         ("an entry in another's place", entry_key(70), blank(1, 71)),
         ("an entry of an earlier term", entry_key(70), blank(0, 70)),
         ("an entry that is empty", entry_key(70), Vec::new()),

@@ -70,9 +70,8 @@ pub(super) fn list(
     }
     if let Some(restored) = data.awaits_orders() {
         let shops: Vec<&str> = restored.awaited.iter().map(String::as_str).collect();
-        let until = data.restore_deadline().map(rfc3339).unwrap_or_default();
         let awaited = shops.first().copied().unwrap_or_default();
-        let condition = Condition::restored(shops.join(", "), until, awaited);
+        let condition = Condition::restored(shops.join(", "), awaited);
         found.add(condition.keyed("/restored").since(restored.at));
     }
 }
@@ -194,7 +193,7 @@ impl ShopCheck<'_> {
             Condition::removal_stalled(
                 name,
                 listings,
-                self.state.removal_deadline(self.channel).map(rfc3339).unwrap_or_default(),
+                self.channel.removal_deadline().map(rfc3339).unwrap_or_default(),
             )
         } else {
             Condition::channel_leaving(name, listings)

@@ -120,7 +120,7 @@ fn warnings(data: &Data) -> Vec<String> {
     let mut too_large = vec![(0_u64, None); data.policies.len()];
     let mut scanned = 0;
     for (sku, stock) in data.stock.iter() {
-        let Some(n) = data.policies.iter().position(|p| data.applies(p, sku)) else {
+        let Some(n) = data.policies.iter().position(|p| p.applies_to(sku)) else {
             continue;
         };
         if let Some(taken) = taken.get_mut(n) {
@@ -145,8 +145,7 @@ fn warnings(data: &Data) -> Vec<String> {
     }
     let mut warnings = Vec::new();
     for (n, _) in taken.iter().enumerate().filter(|(_, taken)| **taken == 0) {
-        let matched =
-            |sku: &str| data.policies.get(n).is_some_and(|policy| data.applies(policy, sku));
+        let matched = |sku: &str| data.policies.get(n).is_some_and(|policy| policy.applies_to(sku));
         let hidden = data.stock.iter().any(|(sku, _)| matched(sku));
         let reason = if hidden { "that none before it matches" } else { "that there is" };
         warnings.push(format!("{}: it matches no SKU {reason}", name(n)));
@@ -181,7 +180,7 @@ fn warnings(data: &Data) -> Vec<String> {
 
 /// Returns true if a policy allows pre-orders, and no SKU with stock of its own matches it.
 fn preorders_only_kits(data: &Data, policy: &Policy) -> bool {
-    let mut matched = data.stock.iter().filter(|(sku, _)| data.applies(policy, sku));
+    let mut matched = data.stock.iter().filter(|(sku, _)| policy.applies_to(sku));
     policy.preorders.entries().next().is_some()
         && matched.all(|(sku, _)| data.kits.components(sku).is_some())
 }

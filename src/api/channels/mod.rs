@@ -255,9 +255,8 @@ pub(super) fn awaited(data: &Data) -> Option<String> {
     let restored = data.awaits_orders()?;
     let channels: Vec<&str> = restored.awaited.iter().map(String::as_str).collect();
     Some(format!(
-        "a backup was restored: nothing is raised until the orders since are polled from {}{}",
-        channels.join(", "),
-        data.restore_deadline().map(|at| format!(", or until {}", rfc3339(at))).unwrap_or_default()
+        "a backup was restored: nothing is raised until the orders since are polled from {}",
+        channels.join(", ")
     ))
 }
 

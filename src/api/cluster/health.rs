@@ -100,7 +100,7 @@ pub(crate) fn obstacles(admin: &AdminApi, needs_leader: bool) -> Vec<Obstacle> {
         add(ObstacleCause::Inbox, busy.to_string());
     }
     let status = admin.raft.status();
-    if status.role == Role::Uninitialised || !admin.read().state().data().seeded {
+    if status.role == Role::Uninitialised || !admin.read().outline().seeded {
         add(ObstacleCause::Cluster, "this node is not part of a cluster yet".into());
     }
     if status.removed {
@@ -133,6 +133,9 @@ pub(crate) fn obstacles(admin: &AdminApi, needs_leader: bool) -> Vec<Obstacle> {
                 );
             }
             Some(_) => {}
+        }
+        if admin.read().awaits_switch() {
+            add(ObstacleCause::Cluster, node::identity::IS_REPLAYING.into());
         }
         if let Some(reason) = release_obstacle(&status) {
             add(ObstacleCause::Cluster, reason);

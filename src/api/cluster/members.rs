@@ -60,7 +60,7 @@ fn member_view(peer: MemberStatus) -> MemberView {
         lag: peer.lag,
         reachable: peer.reachable,
         failure: peer.failure.map(|failure| failure.reason),
-        command_version: if is_same_release { versions::LATEST_KNOWN } else { 0 },
+        command_version: if is_same_release { versions::CURRENT } else { 0 },
         release: is_same_release.then(|| RELEASE.into()),
     }
 }
@@ -100,7 +100,7 @@ pub(crate) async fn status(State(admin): State<AdminApi>) -> Result<Json<Cluster
         applied: status.applied,
         snapshot: status.snapshot,
         version: Some(env!("CARGO_PKG_VERSION").into()),
-        command_version: versions::LATEST_KNOWN,
+        command_version: versions::CURRENT,
         members: status.members.into_iter().map(member_view).collect(),
         index,
         digest: hex::encode(digest),
@@ -488,6 +488,6 @@ mod tests {
     fn a_member_of_another_release_has_no_known_version() {
         let members = view(Some(2), &[3]).members.into_iter().map(member_view);
         let shown: Vec<_> = members.map(|one| (one.command_version, one.release)).collect();
-        assert_eq!(shown[1..], [(versions::LATEST_KNOWN, Some(RELEASE.into())), (0, None)]);
+        assert_eq!(shown[1..], [(versions::CURRENT, Some(RELEASE.into())), (0, None)]);
     }
 }

@@ -4,7 +4,7 @@
 
 use axum::extract::Request;
 use axum::handler::Handler;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use axum::routing::{MethodFilter, MethodRouter};
 use futures::future::BoxFuture;
 use utoipa::openapi::path::{HttpMethod, Operation, Paths};
@@ -35,6 +35,12 @@ impl Handler<(), AdminApi> for &'static Route {
     type Future = BoxFuture<'static, Response>;
 
     fn call(self, request: Request, admin: AdminApi) -> Self::Future {
+        // Probes, metrics and the cluster's routes work during a replay.
+        if request.uri().path().starts_with("/v1/")
+            && let Err(problem) = admin.check_replay()
+        {
+            return Box::pin(std::future::ready(problem.into_response()));
+        }
         if !request.method().is_safe() && request.headers().contains_key(CHANGE_KEY) {
             return Box::pin(history::handle(self, request, admin));
         }

@@ -35,7 +35,7 @@ pub(crate) async fn person(
     }
     let find = || {
         let replica = admin.read();
-        let person = replica.state().data().people.of_session(&key(token.as_bytes()), now_ms())?;
+        let person = replica.outline().people.of_session(&key(token.as_bytes()), now_ms())?;
         let scopes: &[TokenScope] = match person.role {
             PersonRole::Owner => &[Read, Write, Admin],
             PersonRole::Manager => &[Read, Write],

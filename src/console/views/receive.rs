@@ -9,14 +9,13 @@ use crate::filters::{self, isolated};
 use crate::reply::{self, Done, Outcome, Rejection};
 use crate::visit::{Visit, whole};
 use client::calls;
-use model::changes::{ArrivalQuery, Imported};
 use model::documents::{
     DocumentAction, DocumentDetails, DocumentLineDetails, DocumentLineInput, DocumentQuery,
     DocumentRequest, DocumentResult, DocumentStatus, DocumentType, DocumentsQuery,
 };
 use model::page::{ListPage, Paging};
 
-pub(super) const ROUTES: &[Route] = routes![page "receive" => page, action "receive/act" => act, action "receive/all" => all_arrived];
+pub(super) const ROUTES: &[Route] = routes![page "receive" => page, action "receive/act" => act];
 
 const DOCUMENTS_MAX: usize = 15;
 const LINES_MAX: usize = 50;
@@ -138,17 +137,4 @@ async fn act(visit: &Visit) -> Outcome {
         }
     }
     Ok(send(visit, &request).await?.into())
-}
-
-/// The button "All arrived" on a page that a node of release 0.4 has served.
-async fn all_arrived(visit: &Visit) -> Outcome {
-    let (Input { reference, .. }, mut locations) = (visit.input()?, visit.values("location"));
-    let location = locations.pop().filter(|name| !name.is_empty());
-    let call = calls::receive_incoming().query(&ArrivalQuery { reference, location });
-    let Imported { change, preview, notes, .. } = visit.fetch(call).await?;
-    let units = filters::counted(preview.map_or(0, |preview| preview.units_up), "unit");
-    // Without a file, all notes are warnings.
-    let done =
-        notes.into_iter().map(Some).fold(Done::new(format!("Received: {units}.")), Done::warn);
-    Ok(changes::undoable(done, change).into())
 }

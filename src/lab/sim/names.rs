@@ -46,8 +46,6 @@ pub(super) const fn of_command(command: &Command) -> &'static str {
         Command::Decide { accept: true, .. } => "command accept drift",
         Command::Decide { accept: false, .. } => "command reject drift",
         Command::DecideAll(_) => "command decide drifts",
-        Command::ReportVersion { .. } => "command report version",
-        Command::UseVersion(_) => "command use version",
         Command::PutPlaces { .. } => "command put places",
         Command::CloseChannel { .. } => "command close channel",
         Command::Attention(_) => "command attention",

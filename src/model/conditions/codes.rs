@@ -141,8 +141,8 @@ codes! {
     RestoredCopy = restored_copy(): Setup, Warning, ActivateCopy,
         "This is a restored copy. It updates no shop, reads no queue, sends no message and makes no backup.",
         "After a drill, delete it. If it replaces the original, stop all servers of the original and activate it.";
-    Restored = restored(channels, until, awaited): ShopWarning, Warning, EndRestoreWait,
-        "A backup was restored. No quantity is raised until the orders of {channels} are read again.< The wait ends at {until}.>",
+    Restored = restored(channels, awaited): ShopWarning, Warning, EndRestoreWait,
+        "A backup was restored. No quantity is raised until the orders of {channels} are read again.",
         "Check that these shops can be reached.< If {awaited} stays unreachable, you can stop waiting for it. Units that it \
          sold since the backup may then be oversold.>";
 

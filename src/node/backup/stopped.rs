@@ -35,9 +35,8 @@ pub fn of_stopped_node(
     let node = StoppedNode::open(&raft_dir, config.node.id).map_err(io::Error::other)?;
     let scratch = Scratch::new(durable::beside(file, "replay"))?;
     let guard = Guard::new(&scratch.0, 0, CancellationToken::new());
-    let open = |dir: &Path| {
-        Replica::for_replay(&dir.join("state"), Arc::default()).map_err(io::Error::other)
-    };
+    let open =
+        |dir: &Path| Replica::open(&dir.join("state"), Arc::default()).map_err(io::Error::other);
     let [start, unfinished, snapshots] =
         ["base", "backup", "snapshots"].map(|name| scratch.0.join(name));
     if let Some(base) = base {

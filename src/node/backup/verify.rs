@@ -45,7 +45,7 @@ pub fn check(file: &Path, keys: &BackupKeys, scratch: &Path, guard: &Guard) -> R
             file = &plain;
         }
         guard.has_room(RESTORED_FACTOR * fs::metadata(file)?.len())?;
-        let replica = Replica::for_replay(&scratch.0.join("state"), Arc::default());
+        let replica = Replica::open(&scratch.0.join("state"), Arc::default());
         let mut replica = replica.map_err(io::Error::other)?;
         let guarded = |body| -> Box<dyn Read> {
             Box::new(BufReader::with_capacity(BUFFER_BYTES, guard.around(body)))

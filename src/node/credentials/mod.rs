@@ -172,7 +172,7 @@ impl Vault {
     /// The cluster's settings. Their values are `None` if this node lacks the key.
     #[must_use]
     pub fn settings(&self) -> BTreeMap<String, Option<SettingValues>> {
-        let all = self.member.read_state(|state| state.data().settings.clone());
+        let all = self.member.read_outline(|data| data.settings.clone());
         all.into_iter()
             .map(|(name, sealed)| (name.clone(), self.open_setting(&name, &sealed)))
             .collect()
@@ -226,8 +226,8 @@ impl Vault {
 
     /// The config of a connected channel. The error is for people.
     pub fn channel(&self, name: &str) -> Result<ChannelConfig, String> {
-        let stored = self.member.read_state(|state| {
-            let (data, connection) = (state.data(), state.data().connections.by_channel.get(name)?);
+        let stored = self.member.read_outline(|data| {
+            let connection = data.connections.by_channel.get(name)?;
             Some((
                 ChannelKind::named(&data.channels.get(name)?.definition.kind)?,
                 connection.clone(),

@@ -54,9 +54,8 @@ impl TokenStore for StoredTokens {
             }
             // Without a leader, this node's replica is all that there is.
             let _ = self.member.raft.barrier(RENEWAL_TIMEOUT).await;
-            let sealed = self
-                .member
-                .read_state(|state| state.data().connections.tokens.get(&self.id).cloned())?;
+            let sealed =
+                self.member.read_outline(|data| data.connections.tokens.get(&self.id).cloned())?;
             serde_json::from_slice(&self.keys.unseal(&self.id.1, &sealed)?).ok()
         })
     }

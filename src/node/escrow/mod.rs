@@ -306,7 +306,7 @@ impl<A: ClusterView, S: RecordStore> Escrow<A, S> {
         let serial = journal.next_serial();
         let (idempotency, token) = (requester.idempotency, requester.token.map(Into::into));
         let event = QuotaEvent { holder: self.0.holder, serial, at, idempotency, what, token };
-        let written = self.0.inbox.put(Lane::Urgent, delivery(&event))?;
+        let written = self.0.inbox.put(Lane::Urgent, &delivery(&event))?;
         let durable = journal.push(event);
         let this = self.clone();
         // In a task of its own, because the client may hang up and retry.

@@ -201,15 +201,7 @@ impl FakeCluster {
         let (this, origin) = (self.clone(), Origin { node: self.id, incarnation: 1 });
         let clock: Clock = Arc::new(move || this.now());
         let metrics = Arc::clone(&self.metrics);
-        let (inbox, writer) = Inbox::over(
-            db,
-            origin,
-            state::machine::versions::LATEST_KNOWN,
-            limits,
-            Arc::clone(&clock),
-            metrics,
-        )
-        .unwrap();
+        let (inbox, writer) = Inbox::over(db, origin, limits, Arc::clone(&clock), metrics).unwrap();
         tokio::spawn(writer.write_all());
         let poller = Poller {
             reader: None,

@@ -1,6 +1,6 @@
 //! The inbox: deliveries that this node has answered with 200, on its own disk until the cluster has committed them.
 //!
-//! One thread writes. All deliveries since its last flush become one segment for each lane and format, with one flush. Only
+//! One thread writes. All deliveries since its last flush become one segment for each lane, with one flush. Only
 //! then are the senders answered. Each process start numbers its segments anew, under a random incarnation. So neither an
 //! empty inbox nor a disk that was restored from an older image can reuse a number that the cluster has seen.
 //!
@@ -10,7 +10,7 @@
 //! | `writer` | writes deliveries to the disk, and answers |
 //! | `record`, `store` | the form of a segment on the disk, and the interface to the disk |
 //! | `submit` | proposes segments to the cluster, in order |
-//! | `deferred` | sets facts aside until all members know their kind |
+//! | `deferred` | delivers the facts that an earlier release has set aside |
 //! | `found` | reads what the last process left |
 //! | `loss` | salvages a damaged store, and records the time that it may lack |
 
@@ -27,7 +27,7 @@ mod writer;
 use std::collections::VecDeque;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use cluster::codec::EncodedList;
 use cluster::durable::{self, Db};
@@ -135,8 +135,6 @@ struct InboxShared<S> {
     changed: watch::Sender<u64>,
     /// Wakes the writer when segments were committed.
     marked: Notify,
-    /// The version of commands that deliveries are made to fit.
-    version: AtomicU32,
     /// When the disk was last found to have room.
     had_room_ms: AtomicU64,
     clock: Clock,
@@ -221,7 +219,6 @@ impl Inbox {
     pub fn open(
         dir: &Path,
         node: u64,
-        version: u32,
         bounds: InboxLimits,
         metrics: Arc<NodeMetrics>,
     ) -> Result<Self, durable::DbError> {
@@ -233,8 +230,7 @@ impl Inbox {
             durable::halt("cannot draw a random incarnation", &std::io::Error::other(error))
         });
         let origin = Origin { node, incarnation: u64::from_le_bytes(incarnation) };
-        let (inbox, writer) =
-            Self::over(db, origin, version, bounds, Arc::new(clock::now_ms), metrics)?;
+        let (inbox, writer) = Self::over(db, origin, bounds, Arc::new(clock::now_ms), metrics)?;
         std::thread::Builder::new()
             .name("inbox".into())
             .spawn(move || writer::run(writer, mark))
@@ -248,12 +244,10 @@ impl Inbox {
 }
 
 impl<S: RecordStore> Inbox<S> {
-    /// Creates an inbox on a store, and its writer. The writer must run, or nothing is accepted. `version` is a version of
-    /// commands that the cluster is known to have reached: see [`Self::use_version`].
+    /// Creates an inbox on a store, and its writer. The writer must run, or nothing is accepted.
     pub fn over(
         db: S,
         origin: Origin,
-        version: u32,
         bounds: InboxLimits,
         clock: Clock,
         metrics: Arc<NodeMetrics>,
@@ -273,7 +267,6 @@ impl<S: RecordStore> Inbox<S> {
             queue,
             changed,
             marked: Notify::new(),
-            version: AtomicU32::new(version),
             had_room_ms: AtomicU64::new(u64::MAX),
             clock,
             metrics,
@@ -286,15 +279,6 @@ impl<S: RecordStore> Inbox<S> {
     #[must_use]
     pub const fn origin(&self) -> Origin {
         self.origin
-    }
-
-    /// Takes facts of this version of commands from now on. The cluster must have switched to it.
-    pub fn use_version(&self, version: u32) {
-        self.shared.version.store(version, Ordering::Relaxed);
-    }
-
-    fn version(&self) -> u32 {
-        self.shared.version.load(Ordering::Relaxed)
     }
 
     /// The name of this disk's quota journal.
@@ -315,22 +299,22 @@ impl<S: RecordStore> Inbox<S> {
         lane: Lane,
         delivery: Delivery,
     ) -> Result<InboxPosition, InboxError> {
-        self.put(lane, delivery)?.await.unwrap_or(Err(InboxError::Stopping))
+        let written = self.put(lane, &delivery)?;
+        drop(delivery);
+        written.await.unwrap_or(Err(InboxError::Stopping))
     }
 
     /// Queues a delivery behind all earlier ones. The receiver gets its place once it is durable.
     pub(crate) fn put(
         &self,
         lane: Lane,
-        delivery: Delivery,
+        delivery: &Delivery,
     ) -> Result<oneshot::Receiver<Result<InboxPosition, InboxError>>, InboxError> {
         self.ready()?;
-        let version = self.version();
-        let delivery = deferred::fit(delivery, version);
-        let quota = found::quota_events(&delivery).max_by_key(|event| event.serial);
+        let quota = found::quota_events(delivery).max_by_key(|event| event.serial);
         let quota =
             quota.map(|event| QuotaPosition { journal: event.holder.book, serial: event.serial });
-        let bytes = codec::encode_from(state::machine::versions::format_of(version), &delivery);
+        let bytes = codec::encode(delivery);
         let (responder, receiver) = oneshot::channel();
         let waiting =
             WaitingDelivery { lane, bytes, key: beginning(&delivery.key), quota, responder };

@@ -2,8 +2,6 @@ use std::sync::atomic::AtomicUsize;
 
 use cluster::durable::{DbError, KeyValue, RecordSize, WriteBatch};
 
-use state::machine::versions::LATEST_KNOWN;
-
 use super::*;
 use connectors::key;
 
@@ -58,7 +56,7 @@ async fn whoever_looks_for_a_delivery_reads_one_segment() {
     let open = |incarnation| {
         let origin = Origin { node: 1, incarnation };
         let metrics = Arc::new(NodeMetrics::new());
-        Inbox::over(db.clone(), origin, LATEST_KNOWN, bounds, Arc::clone(&clock), metrics).unwrap()
+        Inbox::over(db.clone(), origin, bounds, Arc::clone(&clock), metrics).unwrap()
     };
     let name = |n: u64| format!("d{n}");
     let (inbox, writer) = open(1);

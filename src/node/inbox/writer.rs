@@ -137,8 +137,7 @@ impl Gathered {
     fn add(&mut self, WaitingDelivery { lane, bytes, key, quota, responder }: WaitingDelivery) {
         self.bytes += bytes.len();
         self.quota = self.quota.into_iter().chain(quota).max_by_key(|quota| quota.serial);
-        let open = self.segments.iter_mut().rfind(|segment| segment.lane == lane);
-        if let Some(segment) = open.filter(|segment| segment.list.takes(&bytes)) {
+        if let Some(segment) = self.segments.iter_mut().find(|segment| segment.lane == lane) {
             segment.list.push(&bytes);
             segment.keys.push(key);
             segment.responders.push(responder);

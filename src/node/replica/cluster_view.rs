@@ -4,21 +4,15 @@ use std::time::{Duration, Instant};
 
 use cluster::{NodeStatus, ProposalReply, ProposeError, Raft, codec};
 use prometheus_client::metrics::histogram::Histogram;
-use state::{Command, State};
+use state::{Command, Data, State};
 use tokio::sync::watch;
 
 use crate::replica::Shared;
-use crate::replica::versions;
 
 /// One node's view of the cluster. Cheap to clone.
 pub trait ClusterView: Clone + Send + Sync + 'static {
     /// Reads this node's replica, which may be behind the leader's. The replica is locked meanwhile.
     fn read_state<T>(&self, read: impl FnOnce(&State) -> T) -> T;
-
-    /// Returns true if the log has only entries of release 0.1, whose rules hold until the first entry of this release.
-    fn is_legacy(&self) -> bool {
-        false
-    }
 
     /// Changes whenever something is applied here.
     fn watch(&self) -> watch::Receiver<u64>;
@@ -29,8 +23,7 @@ pub trait ClusterView: Clone + Send + Sync + 'static {
     /// Returns once this node has applied the log through an index.
     fn applied(&self, index: u64) -> impl Future<Output = ()> + Send;
 
-    /// Proposes a command and waits for its commit; see [`Raft::propose`]. A command that some member does not know is
-    /// refused.
+    /// Proposes a command and waits for its commit; see [`Raft::propose`].
     fn propose(
         &self,
         command: &Command,
@@ -62,13 +55,16 @@ pub struct ClusterMember {
     pub commit_seconds: Histogram,
 }
 
+impl ClusterMember {
+    /// Reads the [outline](crate::replica::Replica::outline) of this node's replica.
+    pub fn read_outline<T>(&self, read: impl FnOnce(&Data) -> T) -> T {
+        read(crate::replica::read(&self.replica).outline())
+    }
+}
+
 impl ClusterView for ClusterMember {
     fn read_state<T>(&self, read: impl FnOnce(&State) -> T) -> T {
         read(crate::replica::read(&self.replica).state())
-    }
-
-    fn is_legacy(&self) -> bool {
-        crate::replica::read(&self.replica).is_legacy()
     }
 
     fn watch(&self) -> watch::Receiver<u64> {
@@ -96,11 +92,6 @@ impl ClusterView for ClusterMember {
         encoded: Vec<u8>,
         timeout: Duration,
     ) -> Result<ProposalReply, ProposeError> {
-        let needed = versions::needed_by(&encoded);
-        if needed > versions::FIRST {
-            let versions = self.read_state(|state| state.data().versions.clone());
-            versions::check(needed, &versions, &self.status().members)?;
-        }
         let began = Instant::now();
         let reply = self.raft.propose(encoded, timeout).await?;
         self.commit_seconds.observe(began.elapsed().as_secs_f64());

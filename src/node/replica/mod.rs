@@ -3,13 +3,14 @@
 //! The replica connects the crates. `cluster` passes the commands in order, and `state` decides what they mean. The
 //! effects are written to the [`History`] and counted in the metrics.
 //!
-//! `replay` and `convert` are for data of release 0.1: they apply its log entries by its own rules, and then convert
-//! its state.
+//! `replay` and `switch` are for the data of earlier releases.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 use cluster::durable::{self, WriteBatch, sync_dir};
@@ -26,21 +27,20 @@ use crate::metrics::NodeMetrics;
 use command::LoggedCommand;
 use digest::Digester;
 use history::{Arrivals, Hash, History};
-use replay::LegacyState;
-use saved::SavedState;
+use replay::{OldState, Step};
+use switch::Replayed;
 
 pub mod audit;
 pub mod cluster_view;
 pub mod command;
-mod convert;
 pub mod digest;
 pub mod history;
 pub mod lull;
 pub(crate) mod repair;
-mod replay;
+pub mod replay;
 mod saved;
+mod switch;
 mod trail;
-pub mod versions;
 
 /// Prefixes of the directories of histories, and of those that are about to be removed.
 const HISTORY: &str = "history.";
@@ -70,10 +70,15 @@ pub fn read(replica: &Shared) -> RwLockReadGuard<'_, Replica> {
 
 /// State and history of one node.
 pub struct Replica {
-    /// The current state. Empty while `legacy` is set.
+    /// The current state. Before the switch, it is the last export of `old`.
     state: State,
-    /// The state of release 0.1, until the log has the first entry of this release; `None` from then on.
-    legacy: Option<LegacyState>,
+    /// The state until the log has the first entry of this release.
+    old: Option<Mutex<OldState>>,
+    /// The result of `prepare`, until `apply` takes it.
+    prepared: Mutex<Option<Replayed>>,
+    /// The small part of `old`, while `state` is behind it.
+    outline: Option<Box<Data>>,
+    is_replaying: AtomicBool,
     /// The hash of the newest movement.
     chain: Hash,
     /// Log index of the last command.
@@ -142,11 +147,7 @@ impl Frozen {
 
 impl Replica {
     /// Creates an empty replica that keeps its history below `dir`. `cluster` restores it from a snapshot and the log.
-    /// Until then it has the rules of release 0.2: see [`State::for_replay`].
-    pub fn for_replay(
-        dir: &Path,
-        metrics: Arc<NodeMetrics>,
-    ) -> Result<Self, history::HistoryError> {
+    pub fn open(dir: &Path, metrics: Arc<NodeMetrics>) -> Result<Self, history::HistoryError> {
         let is_first_new = !generation_dir(dir, 1).exists();
         let history = History::open(&generation_dir(dir, 1))?;
         let shelf = HistoryFolders {
@@ -158,8 +159,11 @@ impl Replica {
             tracing::warn!(%error, "an old history cannot be removed");
         }
         Ok(Self {
-            state: State::for_replay(),
-            legacy: None,
+            state: State::current(),
+            old: Some(Mutex::new(OldState::empty(dir))),
+            prepared: Mutex::new(None),
+            outline: None,
+            is_replaying: AtomicBool::new(false),
             chain: Hash::default(),
             index: 0,
             switch_index: None,
@@ -175,37 +179,16 @@ impl Replica {
         })
     }
 
-    /// An empty replica with the rules of this release.
-    #[cfg(test)]
-    fn current(dir: &Path) -> Self {
-        let mut replica = Self::for_replay(dir, Arc::default()).unwrap();
-        replica.state = State::current();
-        replica
-    }
-
     /// The state as this node knows it.
     #[must_use]
-    pub fn state(&self) -> &State {
-        self.legacy.as_ref().map_or(&self.state, LegacyState::converted)
-    }
-
-    /// Returns true if the log only has entries of release 0.1 so far.
-    #[must_use]
-    pub const fn is_legacy(&self) -> bool {
-        self.legacy.is_some()
+    pub const fn state(&self) -> &State {
+        &self.state
     }
 
     /// Log index of the last command.
     #[must_use]
     pub const fn index(&self) -> u64 {
         self.index
-    }
-
-    /// Log index of the last version switch that this process has applied or replayed. The switch that begins a new
-    /// cluster does not count, because no earlier release wrote the entries before it.
-    #[must_use]
-    pub const fn switch_index(&self) -> Option<u64> {
-        self.switch_index
     }
 
     /// Changes whenever something was applied.
@@ -264,79 +247,53 @@ impl Replica {
     /// Notifies tasks that wait for a change, and publishes the channels for readers that must not wait for the lock.
     fn announce(&self) {
         self.metrics.applied_index.set(self.index);
-        if let Some(legacy) = &self.legacy {
-            // Nobody has to act on this state: the leader ends it at once.
-            let data = legacy.data();
-            return self.publish_channels(data.seeded, data.channels.keys(), &data.former);
-        }
-        let data = self.state.data();
-        self.metrics.evicted_keys.set(data.seen.evicted());
-        self.metrics.evicted_movements.set(data.recorded_movements.evicted());
-        self.publish_channels(data.seeded, data.channels.keys(), &data.removed_channels);
+        self.metrics.evicted_keys.set(self.state.data().seen.evicted());
+        self.metrics.evicted_movements.set(self.state.data().recorded_movements.evicted());
+        let data = self.outline();
+        self.publish_channels(data);
         if **self.settings.borrow() != data.settings {
             self.settings.send_replace(Arc::new(data.settings.clone()));
         }
         self.changed.send_replace(self.index);
     }
 
-    fn publish_channels<'a>(
-        &self,
-        seeded: bool,
-        names: impl Iterator<Item = &'a String> + Clone,
-        removed: &BTreeSet<String>,
-    ) {
+    fn publish_channels(&self, data: &Data) {
+        let (names, removed) = (data.channels.keys(), &data.removed_channels);
         let is_known = self.known_channels.borrow().as_ref().is_some_and(|channels| {
             channels.there.iter().eq(names.clone()) && channels.removed == *removed
         });
-        if seeded && !is_known {
+        if data.seeded && !is_known {
             let channels = Channels { there: names.cloned().collect(), removed: removed.clone() };
             self.known_channels.send_replace(Some(Arc::new(channels)));
         }
     }
 
-    fn keep(
-        &mut self,
-        entry: &CommittedCommand<'_>,
-        now: u64,
-        effects: Effects,
-        batch: &mut WriteBatch,
-    ) {
-        let index = entry.index;
-        self.metrics.applied(&effects, now);
-        let Effects { bodies, movements, arrived: received, durable_ms, confirmed, .. } = effects;
-        self.history().put_bodies(index, bodies);
-        history::put_arrivals(batch, index, &Arrivals { durable_ms, received });
-        if !self.state.before_0_4() {
-            history::put_confirmations(batch, index, now, confirmed);
-        }
-        history::put_movements(batch, &mut self.chain, index, movements);
-        self.index = index;
+    fn keep(&mut self, step: Step, records: &mut Records) {
+        self.metrics.applied(&step.effects, step.now);
+        self.index = step.index;
+        records.add(&self.history(), &mut self.chain, step);
+    }
+}
+
+/// The changes that a batch of entries makes to the history.
+#[derive(Default)]
+struct Records {
+    batch: WriteBatch,
+    dropped: Vec<(u64, u32)>,
+}
+
+impl Records {
+    fn add(&mut self, history: &History, chain: &mut Hash, Step { index, now, effects }: Step) {
+        let Effects { bodies, movements, arrived, durable_ms, confirmed, dropped, .. } = effects;
+        history.put_bodies(index, bodies);
+        history::put_arrivals(&mut self.batch, index, &Arrivals { durable_ms, received: arrived });
+        history::put_confirmations(&mut self.batch, index, now, confirmed);
+        history::put_movements(&mut self.batch, chain, index, movements);
+        self.dropped.extend(dropped);
     }
 
-    /// Applies an entry of release 0.1 by its rules.
-    fn replay(&mut self, entry: &CommittedCommand<'_>) -> Result<(u64, Effects), Halt> {
-        if self.legacy.is_none() && self.index > 0 {
-            let CommittedCommand { index, .. } = entry;
-            return Err(Halt(format!(
-                "log entry {index} is of release 0.1, and those before it are not"
-            )));
-        }
-        let legacy = self.legacy.get_or_insert_default();
-        if let Some(outdated) = legacy.forget_converted() {
-            self.restores += 1;
-            drop_aside(outdated);
-        }
-        let effects = legacy.apply(entry).map_err(|error| unreadable(entry, &error))?;
-        Ok((legacy.data().now, effects))
-    }
-
-    /// Ends the rules of release 0.1, if they still apply.
-    fn end_legacy_rules(&mut self, index: u64) {
-        if let Some(mut legacy) = self.legacy.take() {
-            self.state = legacy.take_converted();
-            drop_aside(legacy);
-            tracing::info!(index, "the data of release 0.1 are converted");
-        }
+    fn write(self, history: &History) -> Result<(), history::HistoryError> {
+        history.write(self.batch).and_then(|()| history.drop_bodies(self.dropped))
     }
 }
 
@@ -350,56 +307,62 @@ fn drop_aside<T: Send + 'static>(old: T) {
 }
 
 impl StateMachine for Replica {
+    fn is_slow(&self, command: &[u8]) -> bool {
+        self.old.is_some() && (self.is_replaying() || switch::writer_of(command).is_some())
+    }
+
+    fn prepare(&self, entries: &[CommittedCommand<'_>]) -> Result<(), Halt> {
+        if let (Some(old), prepared @ None) = (&self.old, &mut *self.prepared.lock()) {
+            *prepared = Some(self.replay(&mut old.lock(), entries)?);
+        }
+        Ok(())
+    }
+
     fn apply(&mut self, entries: &[CommittedCommand<'_>]) -> Result<Vec<Vec<u8>>, Halt> {
-        let mut batch = WriteBatch::default();
+        self.prepare(entries)?;
+        let mut records = Records::default();
         let mut replies = Vec::with_capacity(entries.len());
+        if let Some(mut replayed) = self.prepared.get_mut().take() {
+            replies.resize(replayed.count, Vec::new());
+            for step in std::mem::take(&mut replayed.steps) {
+                self.keep(step, &mut records);
+            }
+            self.show(replayed, entries.get(replies.len()));
+        }
         let mut checkpoint = None;
-        let mut dropped = Vec::new();
         let (has_trail, mut confirmed) = (trail::is_enabled(), Vec::new());
-        for entry in entries {
+        for entry in entries.iter().skip(replies.len()) {
             APPLYING.set(Some(entry.index));
-            let format = codec::format_of(entry.command).map_err(|e| unreadable(entry, &e))?;
-            if format == codec::LEGACY_FORMAT {
-                let (now, mut effects) = self.replay(entry)?;
-                replies.push(Vec::new());
-                dropped.append(&mut effects.dropped);
-                self.keep(entry, now, effects, &mut batch);
-                continue;
+            if switch::writer_of(entry.command).is_some() {
+                let index = entry.index;
+                return Err(Halt(format!(
+                    "log entry {index} is of an earlier release, and those before it are not"
+                )));
             }
-            self.end_legacy_rules(entry.index);
             let command = LoggedCommand::read(entry.command).map_err(|e| unreadable(entry, &e))?;
-            if let LoggedCommand::Other(Command::UseVersion(version)) = command {
-                versions::check_known(version).map_err(Halt)?;
-                if self.state.data().seeded && version > self.state.data().versions.in_use() {
-                    self.switch_index = Some(entry.index);
-                }
-                tracing::info!(
-                    version,
-                    "all members know these commands: they are used from now on"
-                );
-            }
             if let LoggedCommand::Segment(segment) = &command {
                 self.metrics.webhook_delays.committed(&segment.deliveries);
             }
             let stamp = Stamp { index: entry.index, now: entry.at_ms };
             let is_checkpoint = matches!(command, LoggedCommand::Other(Command::Checkpoint));
-            let (reply, mut effects) = command.apply(&mut self.state, stamp);
+            let (reply, effects) = command.apply(&mut self.state, stamp);
             crate::planted::spoil_entry(&effects.movements);
             replies.push(codec::encode(&reply));
-            dropped.append(&mut effects.dropped);
             if has_trail {
                 trail::applied(entry.index, &effects);
                 confirmed.extend(effects.confirmed.iter().cloned());
             }
-            self.keep(entry, self.state.data().now, effects, &mut batch);
+            self.keep(
+                Step { index: entry.index, now: self.state.data().now, effects },
+                &mut records,
+            );
             if is_checkpoint {
                 checkpoint = Some(Arc::new(self.freeze()));
             }
         }
         APPLYING.set(None);
         let history = self.history();
-        let written = history.write(batch).and_then(|()| history.drop_bodies(dropped));
-        written.map_err(|error| Halt(error.to_string()))?;
+        records.write(&history).map_err(|error| Halt(error.to_string()))?;
         trail::shown(self.state.data(), &history, &confirmed);
         self.announce();
         // The history of the checkpoint was written above.
@@ -420,8 +383,9 @@ impl StateMachine for Replica {
     fn snapshot(&self) -> Box<dyn Snapshot> {
         let (generation, history) = self.shelf.current();
         let header = StateHeader { generation, chain: self.chain, index: self.index };
-        let data = match &self.legacy {
-            Some(legacy) => SavedState::Former(Box::new(legacy.data().clone())),
+        let old = self.old.as_ref().map(Mutex::lock).filter(|old| !old.is_empty());
+        let data = match old {
+            Some(mut old) => SavedState::Old(old.save()),
             None => SavedState::Current(Box::new(self.state.data().clone())),
         };
         Box::new(Local { header, history, data, shelf: Arc::clone(&self.shelf) })
@@ -430,10 +394,12 @@ impl StateMachine for Replica {
     fn restore(&self, local: &mut dyn Read) -> Result<Swap<Self>, Halt> {
         let StateHeader { generation, chain, index } =
             codec::decode_from(local).map_err(|error| saved::unreadable(&error))?;
-        let (state, legacy) = match SavedState::read(local)? {
-            SavedState::Former(data) => (State::for_replay(), Some(LegacyState::new(*data))),
-            SavedState::Current(data) => (saved::derive(*data), None),
-        };
+        let (mut old, data) = self.shelf.read_state(local)?;
+        if index == 0 && old.is_none() && !data.seeded {
+            // No command says yet which release began the log.
+            old = Some(OldState::empty(&self.shelf.dir));
+        }
+        let state = saved::derive(data);
         let is_gone = !generation_dir(&self.shelf.dir, generation).exists()
             || (generation == 1 && self.shelf.is_first_new && index > self.index);
         let history = self.shelf.take(generation).map_err(|error| Halt(error.to_string()))?;
@@ -442,8 +408,9 @@ impl StateMachine for Replica {
         }
         history.check_end(index, &chain);
         Ok(Box::new(move |replica: &mut Self| {
-            let old = std::mem::replace(&mut replica.state, state);
-            let old = (old, std::mem::replace(&mut replica.legacy, legacy));
+            *replica.is_replaying.get_mut() = old.as_ref().is_some_and(|old| !old.is_ready());
+            let old = std::mem::replace(&mut replica.old, old.map(Mutex::new));
+            let old = (old, std::mem::replace(&mut replica.state, state), replica.outline.take());
             (replica.chain, replica.index) = (chain, index);
             replica.restores += 1;
             replica.shelf.switch(generation, history);
@@ -465,6 +432,12 @@ struct Local {
     shelf: Arc<HistoryFolders>,
 }
 
+enum SavedState {
+    /// The file has it in the format of its release.
+    Old(Result<File, Halt>),
+    Current(Box<Data>),
+}
+
 impl Snapshot for Local {
     fn write(self: Box<Self>, to: &mut dyn Write) -> Result<(), Halt> {
         // The log is purged behind a snapshot, so the history could not be written again.
@@ -474,7 +447,14 @@ impl Snapshot for Local {
         if self.shelf.current().0 == self.header.generation && self.history.damage().is_none() {
             durable.map_err(|error| Halt(error.to_string()))?;
         }
-        let written = codec::encode_into(&self.header, to).and_then(|()| self.data.write(to));
+        let header = codec::encode_into(&self.header, to);
+        let written = match self.data {
+            SavedState::Old(file) => {
+                let mut file = file?;
+                header.and_then(|()| Ok(std::io::copy(&mut file, to).map(drop)?))
+            }
+            SavedState::Current(data) => header.and_then(|()| saved::write(&data, to)),
+        };
         written.map_err(|error| Halt(format!("cannot write the snapshot: {error}")))
     }
 }
@@ -482,6 +462,15 @@ impl Snapshot for Local {
 impl HistoryFolders {
     fn current(&self) -> (u64, History) {
         self.current.lock().clone()
+    }
+
+    /// Reads the state in a snapshot. One of an earlier release is returned in both forms.
+    fn read_state(&self, from: &mut dyn Read) -> Result<(Option<OldState>, Data), Halt> {
+        let (format, mut from) = saved::peek_format(from)?;
+        if format == codec::FORMAT {
+            return Ok((None, saved::read(&mut from, Data::add)?.0));
+        }
+        OldState::read(&self.dir, format, &mut from).map(|(old, data)| (Some(old), data))
     }
 
     /// Opens a generation, unless it is the one in use.
@@ -502,13 +491,12 @@ impl HistoryFolders {
         }
     }
 
-    /// Stores the history of a snapshot as the next generation, and writes the header that names it. The state follows.
+    /// Stores the history of a snapshot as the next generation, and returns it with the header that names it. The state follows.
     /// A history with a hole is marked as damaged.
     fn import_history(
         &self,
         from: &mut dyn Read,
-        local: &mut dyn Write,
-    ) -> Result<History, history::HistoryError> {
+    ) -> Result<(History, StateHeader), history::HistoryError> {
         let header: StateHeader = codec::decode_from(from)?;
         // Remove what a failed import left behind. There is only one import at a time.
         let (current, _) = self.current();
@@ -516,8 +504,7 @@ impl HistoryFolders {
         let generation = current + 1;
         let history = History::open(&generation_dir(&self.dir, generation))?;
         history.record_chain(&history.import(from)?, &header.chain);
-        codec::encode_into(&StateHeader { generation, ..header }, local)?;
-        Ok(history)
+        Ok((history, StateHeader { generation, ..header }))
     }
 
     fn remove_all_but(&self, generation: u64) -> Result<(), std::io::Error> {
@@ -583,24 +570,34 @@ impl SnapshotTransfer for HistoryFolders {
     }
 
     fn import(&self, from: &mut dyn Read, local: &mut dyn Write) -> Result<(), Halt> {
-        self.import_history(from, local)
-            .and_then(|new| new.check_complete())
-            .map_err(not_taken_in)?;
+        let (history, header) = self.import_history(from).map_err(not_taken_in)?;
+        history.check_complete().map_err(not_taken_in)?;
+        codec::encode_into(&header, local).map_err(not_taken_in)?;
         std::io::copy(from, local).map(drop).map_err(not_taken_in)
     }
 
     fn found(&self, from: &mut dyn Read, local: &mut dyn Write, plan: &[u8]) -> Result<(), Halt> {
         let plan = codec::decode(plan).map_err(not_taken_in)?;
         // A backup with a hole may be the only one. The node then reports the damage.
-        self.import_history(from, local).map_err(not_taken_in)?;
-        let mut data = match SavedState::read(from)? {
-            SavedState::Former(data) => {
-                Box::new(LegacyState::new(*data).take_converted().data().clone())
+        let (history, mut header) = self.import_history(from).map_err(not_taken_in)?;
+        let (old, mut data) = self.read_state(from)?;
+        if let Some(mut old) = old {
+            // The new log begins at a later index.
+            if let Some(step) = old.migrate(header.index + 1)? {
+                let mut records = Records::default();
+                header.index = step.index;
+                records.add(&history, &mut header.chain, step);
+                records
+                    .write(&history)
+                    .and_then(|()| history.make_durable())
+                    .map_err(not_taken_in)?;
             }
-            SavedState::Current(data) => data,
-        };
+            data = old.changed_data()?.unwrap_or(data);
+        }
         data.restore(&plan);
-        SavedState::Current(data).write(local).map_err(not_taken_in)
+        codec::encode_into(&header, local)
+            .and_then(|()| saved::write(&data, local))
+            .map_err(not_taken_in)
     }
 }
 
@@ -611,10 +608,11 @@ pub(crate) fn scan(from: &mut dyn Read) -> Result<Option<Box<Data>>, Halt> {
         codec::decode_from(from).map_err(|error| saved::unreadable(&error))?;
     let checked = history::scan(from).and_then(|chain| chain.ends_with(&header.chain));
     checked.map_err(|error| Halt(error.to_string()))?;
-    Ok(match SavedState::read_with(from, |_, _| ())? {
-        SavedState::Former(_) => None,
-        SavedState::Current(data) => Some(data),
-    })
+    let (format, mut from) = saved::peek_format(from)?;
+    if format == codec::FIRST_FORMAT {
+        return replay::check_first_format(&mut from).map(|()| None);
+    }
+    Ok(Some(Box::new(saved::read(&mut from, |_, _| ())?.0)))
 }
 
 fn not_taken_in(error: impl std::fmt::Display) -> Halt {

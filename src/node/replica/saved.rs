@@ -1,13 +1,7 @@
-//! The state as a snapshot holds it.
+//! The state as a snapshot holds it: the data without its large maps, and then these in pieces.
 //!
-//! | the cluster uses | the snapshot has |
-//! | --- | --- |
-//! | the rules of release 0.1 | the state in format 1 |
-//! | the first version | the state in format 2 |
-//! | a later version | an empty state in format 2 that only names the version, then the state in that version's format, with its large maps in pieces at the end |
-//!
-//! Release 0.2 and all later ones read the version in the empty state. So one that is too old tells the operator which
-//! release to install, and not that the snapshot is damaged.
+//! In formats 3 to 5, an empty state of format 2 comes first, which names the version. Format 2 has the data as one value.
+//! Only a [`sealed`] module reads format 1.
 
 use std::io::{BufReader, Read, Write};
 use std::panic::resume_unwind;
@@ -16,66 +10,60 @@ use cluster::Halt;
 use cluster::codec::{self, CodecError};
 use parking_lot::Mutex;
 use state::machine::chunks::StateChunk;
-use state::machine::versions::{FIRST, format_of};
+use state::machine::versions::Versions;
 use state::order::OrderIndex;
 use state::{Data, State};
-
-use super::versions;
 
 /// The codec reads a few bytes at a time. Without a buffer, each would pass all layers of the stream and its checksum.
 const BUFFER_BYTES: usize = 64 << 10;
 
-/// The state in a snapshot, of release 0.1 or of a later one.
-pub(super) enum SavedState {
-    Former(Box<former::DataV1>),
-    Current(Box<Data>),
+/// Returns the first byte of a state, and the whole stream.
+pub(super) fn peek_format(from: &mut dyn Read) -> Result<(u8, impl Read), Halt> {
+    let mut first = [0];
+    from.read_exact(&mut first).map_err(|error| unreadable(&error.into()))?;
+    let format = codec::format_of(&first).map_err(|error| unreadable(&error))?;
+    Ok((format, std::io::Cursor::new(first).chain(from)))
 }
 
-impl SavedState {
-    /// Reads the state, which must be the last part of the stream.
-    pub(super) fn read(from: &mut dyn Read) -> Result<Self, Halt> {
-        Self::read_with(from, Data::add)
+/// Reads a state, which must be the last part of the stream, and passes the pieces of its large maps to `add_chunk`.
+/// Returns the format of the release whose rules it had.
+pub(super) fn read(
+    from: &mut dyn Read,
+    add_chunk: fn(&mut Data, StateChunk),
+) -> Result<(Data, u8), Halt> {
+    let mut from = BufReader::with_capacity(BUFFER_BYTES, from);
+    let mut next = || {
+        let (format, mut value) = peek_format(&mut from)?;
+        let data: Data = codec::decode_from(&mut value).map_err(|error| unreadable(&error))?;
+        Ok::<_, Halt>((data, format))
+    };
+    let (mut data, mut format) = next()?;
+    if format == 2 && data.versions.in_use > 1 {
+        (data, format) = next()?;
     }
-
-    /// Reads the state, and passes the pieces of its large maps to `add_chunk`.
-    pub(super) fn read_with(
-        from: &mut dyn Read,
-        add_chunk: fn(&mut Data, StateChunk),
-    ) -> Result<Self, Halt> {
-        let mut format = [0];
-        from.read_exact(&mut format).map_err(|error| unreadable(&error.into()))?;
-        let mut whole = BufReader::with_capacity(BUFFER_BYTES, format.as_slice().chain(from));
-        if format == [codec::LEGACY_FORMAT] {
-            return codec::decode_from(&mut whole).map(Self::Former).map_err(|e| unreadable(&e));
-        }
-        let mut read = || {
-            let data: Box<Data> = codec::decode_from(&mut whole).map_err(|e| unreadable(&e))?;
-            versions::check_known(data.versions.in_use()).map_err(Halt)?;
-            Ok::<_, Halt>(data)
-        };
-        let first = read()?;
-        if first.versions.in_use() <= FIRST {
-            return Ok(Self::Current(first));
-        }
-        let data = Mutex::new(read()?);
+    let data = Mutex::new(data);
+    if format > 2 {
         let add = |chunk| add_chunk(&mut data.lock(), chunk);
-        codec::decode_chunks(&mut whole, add).map_err(|e| unreadable(&e))?;
-        Ok(Self::Current(data.into_inner()))
+        codec::decode_chunks(&mut from, add).map_err(|error| unreadable(&error))?;
     }
+    let mut data = data.into_inner();
+    if format < codec::FORMAT {
+        upgrade(&mut data);
+    }
+    Ok((data, format))
+}
 
-    pub(super) fn write(&self, to: &mut dyn Write) -> Result<(), CodecError> {
-        let data = match self {
-            Self::Former(data) => return codec::encode_legacy(data, to),
-            Self::Current(data) => data,
-        };
-        if data.versions.in_use() <= FIRST {
-            return codec::encode_into(data, to);
-        }
-        let format = format_of(data.versions.in_use());
-        codec::encode_into(&Data { versions: data.versions.clone(), ..Data::default() }, to)?;
-        codec::encode_as(format, &data.without_chunks(), to)?;
-        codec::encode_chunks(format, data.chunks(), to)
-    }
+/// Converts the data of an earlier release where the defaults of new fields are not enough. The result depends only on the data.
+fn upgrade(data: &mut Data) {
+    data.versions = Versions::default();
+    // Values have grown by their new fields. A sum of old sizes would fall below zero when they are removed.
+    data.changes.recount_bytes();
+    data.responses.recount_bytes();
+}
+
+pub(super) fn write(data: &Data, to: &mut dyn Write) -> Result<(), CodecError> {
+    codec::encode_into(&data.without_chunks(), to)?;
+    codec::encode_chunks(data.chunks(), to)
 }
 
 /// Derives the lists of a state, on two threads.

@@ -1,15 +1,12 @@
 use std::fs;
 use std::sync::mpsc;
 
-use state::machine::invariant;
-use state::machine::versions::Versions;
 use tempfile::tempdir;
 
 use super::*;
-use crate::replica::audit;
 
 fn open(dir: &Path) -> Replica {
-    Replica::for_replay(dir, Arc::new(NodeMetrics::new())).unwrap()
+    Replica::open(dir, Arc::new(NodeMetrics::new())).unwrap()
 }
 
 // Half of a history is a damaged one. A node that is killed while it removes a history would never start again.
@@ -53,7 +50,7 @@ fn a_history_is_removed_at_once_whenever_the_node_is_killed() {
 #[test]
 fn a_snapshot_is_built_to_its_end_though_another_is_installed() {
     let dir = tempdir().unwrap();
-    let mut replica = Replica::current(dir.path());
+    let mut replica = open(dir.path());
     let building = replica.snapshot();
     let (mut own, mut sent, mut local) = (Vec::new(), Vec::new(), Vec::new());
     replica.snapshot().write(&mut own).unwrap();
@@ -78,10 +75,9 @@ fn a_scan_refuses_what_a_restore_refuses() {
         bytes.extend_from_slice(saved);
         bytes
     };
-    let (mut whole, mut too_new) = (Vec::<u8>::new(), Vec::<u8>::new());
-    SavedState::Current(Box::default()).write(&mut whole).unwrap();
-    let unknown = Data { versions: Versions::using(999), ..Data::default() };
-    codec::encode_into(&unknown, &mut too_new).unwrap();
+    let mut whole = Vec::<u8>::new();
+    saved::write(&Data::default(), &mut whole).unwrap();
+    let too_new = [&[codec::FORMAT + 1], &whole[1..]].concat();
     // The state ends with a chunk length of 0, in 8 bytes.
     let (cut, end) = whole.split_at(whole.len() - 8);
     let bad_chunk = [cut, 1_u64.to_le_bytes().as_slice(), b"?".as_slice(), end].concat();
@@ -92,6 +88,7 @@ fn a_scan_refuses_what_a_restore_refuses() {
         ("unreadable movements", transfer_form(empty, &movements, &whole)),
         ("a foreign record", transfer_form(empty, b"other", &whole)),
         ("a later version", transfer_form(empty, &arrivals, &too_new)),
+        ("a cut state of release 0.1", transfer_form(empty, &arrivals, &[1, 0])),
         ("a cut state", transfer_form(empty, &arrivals, cut)),
         ("an unreadable chunk", transfer_form(empty, &arrivals, &bad_chunk)),
     ] {
@@ -104,74 +101,57 @@ fn a_scan_refuses_what_a_restore_refuses() {
     }
 }
 
-/// Logs with commands of each kind, as release 0.1 wrote them.
-fn logs() -> Vec<Vec<(u64, former::CommandV1)>> {
-    codec::decode(include_bytes!("../../former/logs")).unwrap()
+/// A tick as an earlier release wrote it.
+fn old_tick(format: u8) -> Vec<u8> {
+    vec![format, 9]
 }
 
-fn former_bytes(command: &former::CommandV1) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    codec::encode_legacy(command, &mut bytes).unwrap();
-    bytes
-}
-
-fn apply(replica: &mut Replica, index: u64, at_ms: u64, command: &[u8]) {
-    replica.apply(&[CommittedCommand { index, at_ms, command }]).unwrap();
-}
-
-// After an upgrade each node replays another part of the log of release 0.1: the entries after its own snapshot. Some
-// nodes are read from meanwhile. Replicas that differ then would differ forever.
-#[test]
-fn all_nodes_convert_the_same_state_at_the_same_entry() {
-    let tick = codec::encode(&Command::Tick);
-    let (mut movements, mut all_digests) = (0, Vec::new());
-    for log in logs() {
-        let dirs = [tempdir().unwrap(), tempdir().unwrap()];
-        let [mut from_log, mut from_snapshot] = dirs.each_ref().map(|dir| open(dir.path()));
-        let (mut index, mut now) = (0, 0);
-        for (at_ms, command) in &log {
-            (index, now) = (index + 1, now.max(*at_ms));
-            let command = former_bytes(command);
-            apply(&mut from_log, index, now, &command);
-            apply(&mut from_snapshot, index, now, &command);
-            if index % 20 == 0 {
-                let mut written = Vec::new();
-                from_snapshot.snapshot().write(&mut written).unwrap();
-                let swap = from_snapshot.restore(&mut written.as_slice()).unwrap();
-                swap(&mut from_snapshot);
-                assert!(from_snapshot.is_legacy(), "it goes on by other rules");
-                // Read the state in between.
-                assert!(from_snapshot.state().data().now <= now);
-            }
-        }
-        for replica in [&mut from_log, &mut from_snapshot] {
-            apply(replica, index + 1, now, &tick);
-            assert!(!replica.is_legacy());
-            let report = audit::audit(&replica.freeze(), &replica.history());
-            assert_eq!(report.error, None);
-            invariant::shares_add_up(replica.state().data()).unwrap();
-            movements += report.movements;
-        }
-        assert!(from_log.freeze().data == from_snapshot.freeze().data);
-        let digests =
-            [&from_log, &from_snapshot].map(|replica| replica.freeze().digest(&replica.digester()));
-        assert_eq!(digests[0], digests[1]);
-        all_digests.extend(digests[0]);
-    }
-    // Release 0.2 computed this hash. Other members may have converted their data with that release.
-    let hash = hex::encode(connectors::key(&all_digests));
-    assert_eq!(hash, "311caef43b818c2af220a5c47e0d0442", "the conversion has changed");
-    assert!(movements > 0, "nothing was tried");
+fn apply(replica: &mut Replica, index: u64, command: &[u8]) -> Result<(), String> {
+    let applied = replica.apply(&[CommittedCommand { index, at_ms: index, command }]);
+    applied.map(drop).map_err(|halt| halt.0)
 }
 
 // Such an entry can only come from a node that was not upgraded. Both rules may be wrong for it.
 #[test]
-fn an_entry_of_release_0_1_behind_one_of_this_release_stops_the_node() {
+fn an_old_entry_behind_a_later_one_stops_the_node() {
+    for (first, second, cause) in [
+        (codec::encode(&Command::Tick), old_tick(1), "log entry 2 is of an earlier release"),
+        (codec::encode(&Command::Tick), old_tick(5), "log entry 2 is of an earlier release"),
+        (old_tick(2), old_tick(1), "it is of release 0.1"),
+        // The migration needs the index that a new leader's own entry has.
+        (old_tick(2), codec::encode(&Command::Tick), "log entry 2 follows one of another release"),
+        (old_tick(2), old_tick(codec::FORMAT + 1), "log entry 2 cannot be read"),
+    ] {
+        let dir = tempdir().unwrap();
+        let mut replica = open(dir.path());
+        apply(&mut replica, 1, &first).unwrap();
+        let halt = apply(&mut replica, 2, &second).unwrap_err();
+        assert!(halt.contains(cause), "{halt}");
+    }
+}
+
+// A node that joins an upgraded cluster may stop before the first command of the old log.
+#[test]
+fn a_snapshot_without_commands_is_followed_by_any_release() {
     let dir = tempdir().unwrap();
-    let mut replica = open(dir.path());
-    apply(&mut replica, 1, 1, &codec::encode(&Command::Tick));
-    let command = former_bytes(&former::CommandV1::Tick);
-    let halt =
-        replica.apply(&[CommittedCommand { index: 2, at_ms: 2, command: &command }]).unwrap_err();
-    assert!(halt.0.contains("log entry 2 is of release 0.1"), "{halt}");
+    let (mut replica, mut snapshot) = (open(dir.path()), Vec::new());
+    replica.snapshot().write(&mut snapshot).unwrap();
+    replica.restore(&mut snapshot.as_slice()).unwrap()(&mut replica);
+    apply(&mut replica, 2, &old_tick(2)).unwrap();
+    assert!(replica.awaits_switch());
+}
+
+#[test]
+fn only_data_that_needs_a_module_has_a_limit() {
+    let (small, large) = (100 << 20, 1 << 30);
+    for (format, snapshot, tail, fits) in [
+        (5, large, 0, true),
+        (5, small, small, true),
+        (5, large, 1, false),
+        (5, 0, large, false),
+        (4, large, 0, false),
+        (codec::FORMAT, large, large, true),
+    ] {
+        assert_eq!(replay::check_fits(format, snapshot, tail).is_ok(), fits, "{format} {tail}");
+    }
 }

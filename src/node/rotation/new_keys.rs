@@ -67,8 +67,7 @@ pub fn key_exchange(config: &Config, replica: Shared, keys: Arc<ClusterKeys>) ->
     let file = NewKeysFile::of(config);
     Arc::new(move |theirs| {
         let awaited = replica::read(&replica)
-            .state()
-            .data()
+            .outline()
             .trust
             .rotation
             .as_ref()

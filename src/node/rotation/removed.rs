@@ -17,7 +17,7 @@ impl RemovedNodes for RemovalRules {
     }
 
     fn is_revoked(&self, node: u64) -> bool {
-        replica::read(&self.0).state().data().trust.revoked.contains(&node)
+        replica::read(&self.0).outline().trust.revoked.contains(&node)
     }
 }
 

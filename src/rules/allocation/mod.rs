@@ -517,7 +517,7 @@ impl Data {
         // An abandoned channel is removed at once, whatever it shows. `exposed` omits its listings, so there is no own
         // exposure to subtract from the total.
         let is_counted = channel.leaving.is_none_or(|leaving| !leaving.is_abandoned);
-        let own = if is_counted { self.exposure_of(channel, listing) } else { Some(0) };
+        let own = if is_counted { Self::exposure_of(channel, listing) } else { Some(0) };
         let mut room = i64::MAX;
         for (part, units) in self.stocked_parts(sku) {
             for location in sources {
@@ -555,7 +555,7 @@ impl Data {
 
     /// The most units that a listing may still sell. Nobody controls what a channel without pushes shows, so its share
     /// is held back.
-    pub(crate) fn exposure_of(&self, channel: &Channel, listing: &Listing) -> Option<i64> {
+    pub(crate) fn exposure_of(channel: &Channel, listing: &Listing) -> Option<i64> {
         // No shipment raises a listing that was set to 0.
         let shipped =
             |units: i64| if units > 0 { units + resalable(channel, listing) } else { units };
@@ -619,7 +619,7 @@ impl Data {
                     && sources.iter().any(|at| at == location)
                 {
                     let ([held, missing], drafts) = (gone, listing.range.drafts());
-                    let exposure = self.exposure_of(channel, &listing).map(|units| units + drafts);
+                    let exposure = Self::exposure_of(channel, &listing).map(|units| units + drafts);
                     others.push(Other {
                         sku: holder.as_str().into(),
                         key,

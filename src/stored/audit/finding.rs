@@ -28,7 +28,6 @@ pub enum FindingSubject {
     /// The free units of a SKU at a location of an ERP.
     Free(Id, Id),
     /// The units on hand of a SKU at a location that has a master: an ERP or a feed.
-    #[serde(rename = "since 5: Master")]
     Master(Id, Id),
 }
 
@@ -86,10 +85,8 @@ pub enum Defect {
     /// An ERP has fewer free units than the ledger's orders and its own reservations explain.
     FreeDiffers,
     /// A listing should have units on sale, and its status keeps customers from buying them.
-    #[serde(rename = "since 5: Blocked")]
     Blocked,
     /// A level has other units on hand than its master and the orders since leave.
-    #[serde(rename = "since 5: MasterDiffers")]
     MasterDiffers(Deviation),
 }
 

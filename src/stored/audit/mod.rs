@@ -143,7 +143,6 @@ pub enum AuditEvent {
     /// An audit has ended.
     Ended(AuditReport),
     /// The channel's stock was read and committed, or could not be read.
-    #[serde(rename = "since 5: MasterRead")]
     MasterRead(MasterReading),
 }
 

@@ -23,7 +23,6 @@ pub enum FeedSource {
     /// The leader fetches them from this URL. It seals the URL.
     Url(String),
     /// The leader fetches them from an encrypted URL.
-    #[serde(rename = "since 4: SealedUrl")]
     SealedUrl {
         /// The scheme and the host.
         shown: String,
@@ -153,10 +152,8 @@ pub enum FeedEvent {
     /// A file could not be fetched or read, for this reason.
     Failed(String),
     /// A node begins to read the upload with this hash, or else to fetch the URL.
-    #[serde(rename = "since 4: Attempt")]
     Attempt(Option<Key>),
     /// The leader replaces a plain URL by its sealed form.
-    #[serde(rename = "since 4: Seal")]
     Seal(FeedSource),
 }
 

@@ -69,13 +69,10 @@ pub enum ChangeStep {
     /// An event of the feed with this name.
     Feed(String, FeedEvent),
     /// Begins the change that applies a stocktake, or goes on with it.
-    #[serde(rename = "since 5: ApplyStocktake")]
     ApplyStocktake(stocktakes::StocktakeApproval, ChangeHeader),
     /// Acts on a purchase order or a transfer, as one whole change.
-    #[serde(rename = "since 5: Document")]
     Document(Box<DocumentCommand>),
     /// Gives a reference of release 0.4 its transfers from the history. It is no change.
-    #[serde(rename = "since 5: ClassifyDocument")]
     ClassifyDocument(String, Vec<documents::LineDeparture>),
 }
 
@@ -141,10 +138,8 @@ pub enum ChangeKind {
     /// A channel goes live.
     Live,
     /// Settings, and other actions that every reader may see.
-    #[serde(rename = "since 5: Settings")]
     Settings,
     /// Actions on people, credentials and the cluster. Only administrators see them.
-    #[serde(rename = "since 5: Administration")]
     Administration,
 }
 
@@ -309,6 +304,20 @@ impl Changes {
         (change.chunks, change.bytes) = (change.chunks + 1, change.bytes + bytes);
         self.bytes += bytes;
         self.make_room();
+    }
+
+    /// Counts the bytes of all pieces again.
+    pub fn recount_bytes(&mut self) {
+        let mut sizes = BTreeMap::<u64, u64>::new();
+        let rows = self.chunks.iter().map(|((id, _), chunk)| (*id, chunk.size()));
+        let quantities = self.quantities.iter().map(|((id, _), chunk)| (*id, chunk.size()));
+        for (id, size) in rows.chain(quantities) {
+            *sizes.entry(id).or_default() += size;
+        }
+        self.bytes = sizes.values().sum();
+        for (id, change) in Arc::make_mut(&mut self.by_id) {
+            change.bytes = sizes.get(id).copied().unwrap_or(0);
+        }
     }
 
     /// If there is no room, the oldest changes lose their undo, those of feeds first.

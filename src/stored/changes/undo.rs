@@ -56,19 +56,14 @@ pub enum UndoRow {
     /// It ended the shadow mode of a channel.
     Live { channel: String },
     /// It took goods back from an order.
-    #[serde(rename = "since 5: Returned")]
     Returned(Box<TakenReturn>),
     /// It renamed a SKU.
-    #[serde(rename = "since 5: Renamed")]
     Renamed { from: String, into: String },
     /// It archived a SKU, ended the tracking of its stock, or did the opposite.
-    #[serde(rename = "since 5: Status")]
     Status { sku: String, previous: SkuEdit },
     /// It changed a purchase order or a transfer.
-    #[serde(rename = "since 5: Document")]
     Document(Box<DocumentUndo>),
     /// It changed a setting.
-    #[serde(rename = "since 5: Setting")]
     Setting(Box<ChangedSetting>),
 }
 

@@ -191,13 +191,10 @@ pub enum ConnectionEvent {
         reason: String,
     },
     /// The addresses of its webhooks change.
-    #[serde(rename = "since 4: Route")]
     Route(RouteEvent),
     /// A person has chosen the shop's quantities as the opening count: see [`Connection::opening_change`].
-    #[serde(rename = "since 4: OpenedByShop")]
     OpenedByShop(u64),
     /// The test of a listing, by its name, takes a step.
-    #[serde(rename = "since 4: Test")]
     Test(String, TestStep),
 }
 

@@ -45,7 +45,6 @@ pub enum RequestedChange {
         accept: bool,
     },
     /// A person decides on the drifts of a shop.
-    #[serde(rename = "since 4: DecideAll")]
     DecideAll(ShopDecision),
 }
 

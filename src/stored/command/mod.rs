@@ -218,10 +218,6 @@ pub enum Command {
         /// True if the channel is right, so that the ledger follows it.
         accept: bool,
     },
-    /// Does nothing; earlier formats store it.
-    ReportVersion { node: NodeId, version: u32 },
-    /// Does nothing; earlier formats store it.
-    UseVersion(u32),
     /// Assigns places of a channel to locations of the ledger. Other places stay as they are.
     PutPlaces {
         channel: String,
@@ -232,81 +228,64 @@ pub enum Command {
         sums: BTreeMap<String, Vec<String>>,
     },
     /// Reads one listing at once.
-    #[serde(rename = "since 3: Read")]
     Read {
         channel: String,
         /// The listing's [name](crate::listing::ListingKey::name).
         listing: String,
     },
     /// Takes the quantities of an ERP as the count of all stock that the ledger never counted.
-    #[serde(rename = "since 3: TakeOpening")]
     TakeOpening {
         /// The ERP.
         channel: String,
     },
     /// Lets pushes overwrite the quantities of an ERP that differ from the ledger's now.
-    #[serde(rename = "since 3: Overrule")]
     Overrule {
         /// The ERP.
         channel: String,
     },
     /// A step of a [change](crate::changes) or of a feed.
-    #[serde(rename = "since 3: Change")]
     Change {
         step: ChangeStep,
         /// The name of the token that asked for it.
         token: Option<String>,
     },
     /// A person's request about a channel's catalogue.
-    #[serde(rename = "since 3: Catalogue")]
     Catalogue { channel: String, request: CatalogueRequest },
     /// Closes a channel.
-    #[serde(rename = "since 3: CloseChannel")]
     CloseChannel {
         channel: String,
         /// When it opens by itself.
         until: Option<Millis>,
     },
     /// Opens a closed channel.
-    #[serde(rename = "since 3: OpenChannel")]
     OpenChannel { channel: String },
     /// An event of a channel's [connection](crate::channel::connections).
-    #[serde(rename = "since 3: Connection")]
     Connection { channel: String, event: ConnectionEvent },
     /// The faults of a node, or news of mail or a chat: see [`attention`](crate::notices::attention).
-    #[serde(rename = "since 3: Attention")]
     Attention(AttentionEvent),
     /// Notes that a node has or had this id.
-    #[serde(rename = "since 3: NodeIdUsed")]
     NodeIdUsed(NodeId),
     /// An event of an [audit](crate::audit).
-    #[serde(rename = "since 4: Audit")]
     Audit {
         /// The channel; `None` for the ledger.
         channel: Option<String>,
         event: AuditEvent,
     },
     /// A request of a shop's [checkout](crate::sync::checkout).
-    #[serde(rename = "since 4: Checkout")]
     Checkout { channel: String, request: CheckoutRequest },
     /// A change of the cluster's [identity](crate::machine::identity).
-    #[serde(rename = "since 4: Identity")]
     Identity(IdentityEvent),
     /// An invitation, a removal, or a step of a rotation: see [`trust`](crate::machine::trust).
-    #[serde(rename = "since 4: Trust")]
     Trust(TrustEvent),
     /// Records a person's decision on the drifts of a shop.
-    #[serde(rename = "since 4: DecideAll")]
     DecideAll(crate::sync::drift::ShopDecision),
     /// Sets the kind of a location.
-    #[serde(rename = "since 4: PutLocationKind")]
     PutLocationKind {
         location: String,
         /// `None` lets the kind follow from the location's manager.
         kind: Option<LocationKind>,
     },
     /// Has the orders and the stock of an ERP read again, because its database was restored.
-    #[serde(rename = "since 4: Resync")]
     Resync {
         /// The ERP.
         channel: String,
@@ -334,31 +313,22 @@ pub enum ApiRequest {
     /// Applies dead letters again, by the facts that were parsed from them, or forgets those without facts.
     Letters(Vec<Letter>),
     /// Ends the open units of an order.
-    #[serde(rename = "since 3: CloseOrder")]
     CloseOrder(CloseOrder),
     /// Renames a SKU, or merges it into another.
-    #[serde(rename = "since 3: MergeSku")]
     MergeSku(SkuMerge),
     /// Changes the people who sign in.
-    #[serde(rename = "since 4: People")]
     People(crate::people::PeopleRequest),
     /// Takes goods back from an order.
-    #[serde(rename = "since 4: Return")]
     Return(crate::order::OrderId, crate::stock::returns::ReturnedGoods),
     /// Replaces or removes one of the settings.
-    #[serde(rename = "since 4: Setting")]
     Setting(String, Option<crate::channel::connections::Sealed>),
     /// A request that is kept as a change, together with others that have the same key.
-    #[serde(rename = "since 5: Action")]
     Action(Key, crate::changes::actions::ActionRequest),
     /// Records or revokes credentials.
-    #[serde(rename = "since 5: Access")]
     Access(crate::access::AccessRequest),
     /// A person ends the hold of a checkout.
-    #[serde(rename = "since 5: ReleaseCheckout")]
     ReleaseCheckout(crate::order::OrderId),
     /// Opens, fills or cancels a stocktake.
-    #[serde(rename = "since 5: Stocktake")]
     Stocktake(crate::changes::stocktakes::StocktakeRequest),
 }
 
@@ -515,25 +485,18 @@ pub enum Settled {
         quantity: i64,
     },
     /// So many of the units that the listing shows are set aside at the channel, which does not sell them.
-    #[serde(rename = "since 3: SetAside")]
     SetAside(i64),
     /// The reading beside this outcome lags, so it does not tell what became of open units or of a push.
-    #[serde(rename = "since 3: Lagged")]
     Lagged,
     /// The channel reserves so many units for unshipped orders. The listing does not show them.
-    #[serde(rename = "since 5: Unshipped")]
     Unshipped(i64),
     /// True if shipped units stay off sale, on all listings of the channel.
-    #[serde(rename = "since 5: DeductsShipped")]
     DeductsShipped(bool),
     /// The committed units of the reading that follows this outcome.
-    #[serde(rename = "since 5: Committed")]
     Committed(crate::listing::CommittedReading),
     /// The channel's count of all units that the listing has sold, paid or not, as of the reading or push beside this outcome.
-    #[serde(rename = "since 5: Sold")]
     Sold(i64),
     /// The push that the reading beside this outcome settles was adapted as in [`Followed`](Self::Followed).
-    #[serde(rename = "since 5: Adapted")]
     Adapted {
         /// The quantity right before the push.
         read: i64,

@@ -67,13 +67,11 @@ pub enum Reply {
         version: u64,
     },
     /// A change is begun.
-    #[serde(rename = "since 3: Begun")]
     Begun {
         /// Its id.
         change: u64,
     },
     /// The verdict on a checkout.
-    #[serde(rename = "since 4: Checkout")]
     Checkout(CheckoutVerdict),
 }
 
@@ -117,7 +115,6 @@ pub enum RequestRejection {
         held: i64,
     },
     /// A request about people is refused.
-    #[serde(rename = "since 4: People")]
     People(crate::people::PeopleRejection),
 }
 
@@ -222,7 +219,6 @@ pub enum StoredContent {
     /// A notice, as a message.
     Notice(Notice),
     /// A message about a changed SKU or order.
-    #[serde(rename = "since 5: Ledger")]
     Ledger(Box<LedgerMessage>),
 }
 

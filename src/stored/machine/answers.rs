@@ -110,6 +110,13 @@ impl StoredResponses {
         table.keep(key, response, (max, ANSWER_BYTES_MAX));
     }
 
+    /// Counts the bytes of all answers again.
+    pub fn recount_bytes(&mut self) {
+        for table in [&mut self.requests, &mut self.topics, &mut self.leases] {
+            table.bytes = table.responses.entries().iter().map(|(_, kept)| kept.size()).sum();
+        }
+    }
+
     /// Forgets old answers, a bounded number.
     pub fn expire(&mut self, now: Millis) {
         for table in [&mut self.requests, &mut self.topics, &mut self.leases] {

@@ -23,14 +23,6 @@ pub struct Versions {
 
 impl Default for Versions {
     fn default() -> Self {
-        Self::using(CURRENT)
-    }
-}
-
-impl Versions {
-    /// The record of a state that has this version.
-    #[must_use]
-    pub const fn using(version: u32) -> Self {
-        Self { in_use: version, later: BTreeMap::new() }
+        Self { in_use: CURRENT, later: BTreeMap::new() }
     }
 }

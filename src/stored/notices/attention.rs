@@ -66,10 +66,8 @@ pub enum NodeErrorSubject {
     /// Its certificates, or reading its config file again.
     Setup,
     /// All work for a channel. The other nodes act on this entry, and it is not listed.
-    #[serde(rename = "since 5: Handover")]
     Handover(String, HandoverSignal),
     /// A channel's orders, which neither polls nor webhooks bring. The leader acts on this entry, and it is not listed.
-    #[serde(rename = "since 5: Orders")]
     Orders(String),
 }
 
@@ -166,17 +164,14 @@ pub enum AttentionEvent {
     /// An event of a recipient.
     Recipient { name: String, event: RecipientEvent },
     /// Snoozes or dismisses an item.
-    #[serde(rename = "since 4: Hide")]
     Hide {
         item: ItemKey,
         /// When it is listed again.
         until: HiddenUntil,
     },
     /// Lists items again.
-    #[serde(rename = "since 4: Unhide")]
     Unhide(Vec<ItemKey>),
     /// Replaces the channels whose orders no node can record.
-    #[serde(rename = "since 5: CutOff")]
     CutOff(BTreeSet<String>),
 }
 
@@ -194,7 +189,6 @@ pub enum RecipientEvent {
     /// The config no longer names it.
     Removed,
     /// It took the digest of low stock, or nothing was low.
-    #[serde(rename = "since 4: Digest")]
     Digest,
 }
 

@@ -44,7 +44,6 @@ pub enum NoticeEvent {
         units: i64,
     },
     /// A large [change](crate::changes) was begun. The notice has no SKU.
-    #[serde(rename = "since 3: LargeChange")]
     LargeChange {
         /// Its id.
         change: u64,
@@ -52,13 +51,10 @@ pub enum NoticeEvent {
         reason: String,
     },
     /// The file of a feed is held, or cannot be had. The notice has no SKU.
-    #[serde(rename = "since 3: Feed")]
     Feed { feed: String, reason: String },
     /// The SKU differs from this other one only by spaces around it. Only earlier releases give this notice.
-    #[serde(rename = "since 3: Twin")]
     Twin(String),
     /// A listing of the SKU now has the text or the barcode of another SKU.
-    #[serde(rename = "since 3: Relabelled")]
     Relabelled {
         channel: String,
         /// The listing's id.
@@ -69,13 +65,11 @@ pub enum NoticeEvent {
         is_moved: bool,
     },
     /// A channel's subscriptions were made anew or cannot be made, or a credential ends. The notice has no SKU.
-    #[serde(rename = "since 3: Connection")]
     Connection {
         channel: String,
         /// The cause and the cure.
         reason: String,
     },
     /// The ledger cannot tell whether a count includes a late movement, so the SKU needs a new count.
-    #[serde(rename = "since 4: Recount")]
     Recount { location: String },
 }

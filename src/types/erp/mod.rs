@@ -47,7 +47,6 @@ pub enum ErpFact {
     /// A node has worked on the delivery of an order.
     Delivered(DeliveryReport),
     /// A movement had a part of a unit, which the ledger lacks.
-    #[serde(rename = "since 4: Rounded")]
     Rounded {
         /// An id of its own, which the same movement always has.
         id: String,
@@ -61,10 +60,8 @@ pub enum ErpFact {
         is_arrival: bool,
     },
     /// A whole poll had no quantity for these levels, by SKU and location, although they follow the ERP.
-    #[serde(rename = "since 4: Unreported")]
     Unreported(Vec<(String, String)>),
     /// A node has checked the ERP's database, or worked on its resync.
-    #[serde(rename = "since 4: Database")]
     Database {
         /// The time of the last resync when the node began. The event is void after another resync.
         resynced: Millis,

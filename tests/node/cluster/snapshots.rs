@@ -1,9 +1,12 @@
 //! Promise: a node takes a snapshot at a clean stop, and does not replay the entries before it.
 
 use std::path::PathBuf;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
+use cluster::StoppedNode;
+use testkit::book::{Book, Traffic};
 use testkit::damage::paths_below;
+use testkit::http::{Doors, Http};
 use testkit::{Cluster, Node, orders, until_true};
 
 use crate::support::command::metrics;
@@ -93,4 +96,29 @@ async fn a_stop_succeeds_without_its_snapshot() {
         has_sale(node).await;
         assert_eq!(snapshot_index(node).await, None);
     }
+}
+
+// A later release must replay each entry after the snapshot by this one's rules, which is slow.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stop_under_traffic_leaves_no_command_after_the_snapshot() {
+    let (mut cluster, book) = (Cluster::start(3, |_| ()).await, Book::default());
+    let doors = Doors::new(&cluster.nodes.iter().map(Node::public).collect::<Vec<_>>());
+    let traffic = Traffic::paced(&book, &doors, 4, Duration::from_millis(10), &Http::new());
+    for n in (0..3).cycle().take(6) {
+        traffic.more(20).await;
+        cluster.leader().await;
+        let node = &mut cluster.nodes[n];
+        let logged = node.log().len();
+        assert!(node.stop().await.success(), "{}", node.log());
+        let stopped = StoppedNode::open(&node.data_dir.join("raft"), node.id).unwrap();
+        let (_, tail_bytes) = stopped.sizes().unwrap();
+        stopped.close().await;
+        // An election at this moment can outlast the time that a stop may take.
+        let has_warned = node.log()[logged..].contains("the next start replays");
+        assert!(tail_bytes == 0 || has_warned, "{tail_bytes} bytes: {}", node.log());
+        node.start().await;
+    }
+    traffic.stop().await;
+    cluster.settle().await;
+    book.check(&cluster.nodes[0]).await;
 }

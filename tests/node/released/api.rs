@@ -168,6 +168,20 @@ fn breaking_changes(released: &Value, present: &Value) -> Vec<String> {
     changes
 }
 
+/// Errors and condition codes that only a cluster of mixed releases gave. `docs/operate/upgrade.md` names them.
+const REMOVED: [&str; 10] = [
+    r#"= "erp_will_replace" is gone"#,
+    r#"= "other_call_fault" is gone"#,
+    r#"= "other_channel_fault" is gone"#,
+    r#"= "other_setup_fault" is gone"#,
+    "GET /v1/changes 404 is gone",
+    "POST /v1/imports/kits 404 is gone",
+    "POST /v1/imports/listings 404 is gone",
+    "POST /v1/imports/receipt 404 is gone",
+    "POST /v1/imports/skus 404 is gone",
+    "POST /v1/imports/stock 404 is gone",
+];
+
 fn document(release: Release) -> Value {
     let mut gzip = Command::new("gzip");
     let unpacked = gzip.arg("-dc").arg(release.file("openapi.json.gz")).output().unwrap();
@@ -180,7 +194,8 @@ async fn the_api_of_each_release_is_still_offered() {
     let cluster = Cluster::start(1, |_| ()).await;
     let present = cluster.nodes[0].get("/openapi.json").await;
     for release in WITH_INTERFACES {
-        let changes = breaking_changes(&document(release), &present);
+        let mut changes = breaking_changes(&document(release), &present);
+        changes.retain(|change| !REMOVED.iter().any(|removed| change.ends_with(removed)));
         assert!(
             changes.is_empty(),
             "these changes break clients of {}: {changes:#?}",

@@ -5,7 +5,6 @@
 //! snapshot.
 
 mod api;
-mod former;
 mod make;
 mod merchant;
 mod offered;

@@ -1,7 +1,7 @@
 //! Promise: purchase orders and transfers are corrected and ended, by the old commands as by the new ones.
 
 use serde_json::json;
-use testkit::{Cluster, Node, TOKEN};
+use testkit::{Cluster, Node};
 
 use crate::support::api::{send, upload};
 use crate::support::command::{at, run};
@@ -122,16 +122,6 @@ async fn a_cancellation_returns_only_units_that_are_away() {
     assert_eq!(arrived.status, 200, "{}", arrived.text());
 }
 
-/// Presses the button "All arrived" of a page of release 0.4, and returns the refusal, if any.
-async fn all_arrived(node: &Node, reference: &str) -> String {
-    let origin = ("sec-fetch-site", "same-origin");
-    let signed_in =
-        node.api("POST", "/console/sign-in", &[origin], format!("token={TOKEN}")).await.unwrap();
-    let headers = [origin, ("cookie", signed_in.header("set-cookie").split(';').next().unwrap())];
-    let form = format!("reference={reference}&location=north");
-    node.api("POST", "/console/receive/all", &headers, form).await.unwrap().text()
-}
-
 // This adjustment leaves the units open, as a receipt at the origin did in release 0.4.
 async fn units_that_are_back_do_not_arrive(node: &Node) {
     let command = |words: &str| run(&mut at(node, words));
@@ -162,7 +152,6 @@ async fn units_that_are_back_do_not_arrive(node: &Node) {
         let response = node.post(path, &body).await.text();
         assert!(response.contains(refusal), "{path}: {response}");
     }
-    assert!(all_arrived(node, "T-PAN").await.contains(refusal));
     for outcome in ["applied", "duplicate"] {
         let request = json!({ "movements": [receipt("rest", 5)] });
         assert_eq!(
@@ -196,7 +185,7 @@ async fn doubted_units_arrive_only_if_entered(node: &Node) {
     // Ordinary work at the origin stops no transfer of this release.
     command("stock receive BOX 5 --reference NOTE-3").ends(0, "");
     command("stock adjust BOX 1 --reason found").ends(0, "");
-    assert_eq!(all_arrived(node, "T-BOX").await, "");
+    command("stock incoming --arrived T-BOX").ends(0, "");
     for (sku, units) in [("BOX", 106), ("TIN", 102), ("LID", 99)] {
         let stock = node.get(&format!("/v1/stock/{sku}")).await;
         assert_eq!([&stock["on_hand"], &stock["incoming"]], [units, 0], "{sku}");

@@ -64,14 +64,8 @@ async fn what_waits_for_the_disk_is_never_too_large_to_be_proposed() {
 async fn never_too_large(delivery: fn(u8) -> Delivery) {
     let dir = tempfile::tempdir().unwrap();
     let bounds = InboxLimits { waiting_bytes: 1 << 30, keep_ms: 1_000, free_disk: 0 };
-    let inbox = Inbox::open(
-        &dir.path().join("inbox"),
-        1,
-        state::machine::versions::LATEST_KNOWN,
-        bounds,
-        Arc::new(NodeMetrics::new()),
-    )
-    .unwrap();
+    let inbox =
+        Inbox::open(&dir.path().join("inbox"), 1, bounds, Arc::new(NodeMetrics::new())).unwrap();
     let accepted = (1..=60).map(|n| inbox.accept(Lane::Urgent, delivery(n)));
     let places = futures::future::join_all(accepted).await;
     let segments: BTreeSet<u64> = places.into_iter().map(|place| place.unwrap().sequence).collect();

@@ -228,7 +228,7 @@ impl ExplainPath<'_> {
                     sold.join(", ")
                 )
             }
-            RaiseLimit::To(room) if data.awaits_lost_push(listing, room) => {
+            RaiseLimit::To(room) if listing.awaits_lost_push(room) => {
                 let until = rfc3339(listing.range.unanswered().map_or(data.now, |push| push.until));
                 format!("an update or feed had no response, and may still be applied until {until}")
             }

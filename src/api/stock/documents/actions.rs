@@ -87,8 +87,8 @@ fn plan(
     request: &DocumentRequest,
     digest: Key,
 ) -> Result<(DocumentCommand, Option<String>), Problem> {
-    let (verb, all, new) = (verb_of(request)?, data.documents(), Document::default());
-    let (reference, document) = match find(&all, &request.reference) {
+    let (verb, all, new) = (verb_of(request)?, &data.changes.documents, Document::default());
+    let (reference, document) = match find(all, &request.reference) {
         Some(found) => found,
         None if verb == DocumentVerb::Create => (request.reference.trim().into(), &new),
         None => return Err(missing(&request.reference)),

@@ -154,9 +154,9 @@ pub(crate) async fn list(
     let today = Calendar::of(query.time_zone.as_deref())?.day(now_ms());
     let after: Option<(bool, bool, u64, Id)> = position(&paging)?;
     let page = admin.read_state(move |frozen, _| {
-        let all = frozen.data.documents();
+        let all = &frozen.data.changes.documents;
         let found: Vec<(Id, &Document)> = match &query.reference {
-            Some(reference) => find(&all, reference).into_iter().collect(),
+            Some(reference) => find(all, reference).into_iter().collect(),
             None => all.entries().iter().map(|(name, one)| (name.clone(), &**one)).collect(),
         };
         let mut ranked = Vec::new();
@@ -187,9 +187,9 @@ pub(crate) async fn lines(
 ) -> Result<Json<ListPage<DocumentLineDetails>>, Problem> {
     let start = position::<(Id, Id)>(&paging)?.map_or(Bound::Unbounded, Bound::Included);
     let page = admin.read_state(move |frozen, _| {
-        let (data, all) = (&frozen.data, frozen.data.documents());
+        let (data, all) = (&frozen.data, &frozen.data.changes.documents);
         let (reference, document) =
-            find(&all, &query.reference).ok_or_else(|| missing(&query.reference))?;
+            find(all, &query.reference).ok_or_else(|| missing(&query.reference))?;
         let reader = DocumentReader::new(data, &reference, document);
         let mut items = Vec::new();
         for ((sku, location), _) in document.lines.range::<(Id, Id), _>((start, Bound::Unbounded)) {

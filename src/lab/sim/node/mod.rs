@@ -122,14 +122,7 @@ pub(super) fn start(sim: &Sim, n: usize) {
     let clock: Clock = Arc::new(move || of_clock.clock(n));
     let metrics = Arc::new(NodeMetrics::new());
     let disk = Disk { sim: sim.clone(), node: n };
-    let opened = Inbox::over(
-        disk,
-        origin,
-        state::machine::versions::LATEST_KNOWN,
-        BOUNDS,
-        Arc::clone(&clock),
-        Arc::clone(&metrics),
-    );
+    let opened = Inbox::over(disk, origin, BOUNDS, Arc::clone(&clock), Arc::clone(&metrics));
     let (inbox, writer) = match opened {
         Ok(opened) => opened,
         Err(error) => {
@@ -187,13 +180,7 @@ impl SimProcess<'_> {
         let (sim, n, config) = (self.sim, self.n, self.sim.config());
         let (peer, stop) = (|| SimPeer::new(sim, n), || self.stop.clone());
         let outstanding = config.raft.segments_outstanding;
-        let chores = chores::run(
-            Arc::clone(&config),
-            peer(),
-            Arc::clone(&self.clock),
-            state::machine::versions::LATEST_KNOWN,
-            stop(),
-        );
+        let chores = chores::run(Arc::clone(&config), peer(), Arc::clone(&self.clock), stop());
         let eyes = (Arc::clone(&self.clock), Arc::clone(&self.metrics));
         let measuring = velocity::run(self.id, config.allocation, peer(), eyes, stop());
         let mut tasks = vec![

@@ -31,23 +31,22 @@ const CHORE_TIMEOUT: Duration = Duration::from_secs(5);
 const FIRED_MAX: usize = 100;
 
 /// Creates the topics and channels of a new cluster, fires schedules, and lets cluster time pass if something is due
-/// and nothing else is proposed. A new cluster begins with the commands of `version`. Every node warns of the channels
+/// and nothing else is proposed. Every node warns of the channels
 /// of its file that the cluster lacks. Runs until `stop`.
 pub async fn run(
     config: Arc<Config>,
     cluster: impl ClusterView,
     clock: Clock,
-    version: u32,
     stop: CancellationToken,
 ) {
     tokio::select! {
         biased;
         () = stop.cancelled() => {}
-        _ = futures::future::join(work(&config, &cluster, &clock, version), missing::warn(&config, &cluster)) => {}
+        _ = futures::future::join(work(&config, &cluster, &clock), missing::warn(&config, &cluster)) => {}
     }
 }
 
-async fn work(config: &Config, cluster: &impl ClusterView, clock: &Clock, version: u32) {
+async fn work(config: &Config, cluster: &impl ClusterView, clock: &Clock) {
     let mut changed = cluster.watch();
     let mut topics = ConfiguredTopics::of(config);
     let mut unread = BTreeSet::new();
@@ -55,11 +54,6 @@ async fn work(config: &Config, cluster: &impl ClusterView, clock: &Clock, versio
         changed.borrow_and_update();
         if cluster.status().role != Role::Leader {
             tokio::time::sleep(CHECK_INTERVAL).await;
-            continue;
-        }
-        if let Some(command) = first_command(cluster, version) {
-            let _ = cluster.propose(&command, CHORE_TIMEOUT).await;
-            tokio::time::sleep(BACKLOG_PAUSE).await;
             continue;
         }
         let now = clock();
@@ -113,23 +107,6 @@ async fn work(config: &Config, cluster: &impl ClusterView, clock: &Clock, versio
         let backlog = wakes_at.is_some_and(|time| time <= committed);
         tokio::time::sleep(if backlog { BACKLOG_PAUSE } else { PAUSE }).await;
     }
-}
-
-/// The command that must come before any other task, if there is one.
-fn first_command(cluster: &impl ClusterView, version: u32) -> Option<Command> {
-    if cluster.is_legacy() {
-        // Any command of this release ends the rules of release 0.1. This one does nothing else.
-        return Some(Command::Tick);
-    }
-    // A new cluster does not wait for the reports of its members, which may not have started yet.
-    let status = cluster.status();
-    let is_new = |state: &State| !state.data().seeded && state.data().versions.in_use() < version;
-    if !cluster.read_state(is_new) {
-        return None;
-    }
-    // A replica that has not applied its log only looks new, and its cluster may have older members.
-    let is_caught_up = status.applied >= status.last_log;
-    Some(if is_caught_up { Command::UseVersion(version) } else { Command::Tick })
 }
 
 /// The next channel whose last drift check was at least `every` milliseconds ago. A channel that its home surveys is

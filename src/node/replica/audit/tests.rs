@@ -18,7 +18,7 @@ fn receipt(id: &str, quantity: i64) -> Command {
 /// A replica that applied these commands.
 fn replica(commands: &[Command]) -> (tempfile::TempDir, Replica) {
     let dir = tempfile::tempdir().unwrap();
-    let mut replica = Replica::current(dir.path());
+    let mut replica = Replica::open(dir.path(), Arc::default()).unwrap();
     for (index, command) in (1..).zip(commands) {
         let command = codec::encode(command);
         replica.apply(&[CommittedCommand { index, at_ms: 1_000, command: &command }]).unwrap();

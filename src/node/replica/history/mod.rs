@@ -44,8 +44,7 @@ const CONFIRMATIONS: u8 = 5;
 const OFFSETS: u8 = 6;
 /// Each record of movements has at least this many bytes. They hold its format, its count and the time of its first movement.
 const HEAD_BYTES: usize = 32;
-/// The format byte under which movements are hashed. It never changes, or the chain would break at an upgrade. The
-/// fields are those of the oldest format that holds the movement, so a type that grows changes no hash.
+/// The format byte under which movements are hashed. It never changes, or the chain would break at an upgrade.
 const CHAIN_FORMAT: u8 = 1;
 /// Most bytes of one record that is received: many times what one log entry can leave.
 const RECORD_BYTES_MAX: u64 = 256 << 20;
@@ -330,7 +329,7 @@ pub fn put_movements(
 /// Adds the movements of an entry, with their hashes, to a batch.
 pub fn put_lines(batch: &mut WriteBatch, index: u64, lines: &Lines) {
     let record = codec::encode(lines);
-    offsets::put(batch, index, lines, &record);
+    offsets::put(batch, index, &record);
     batch.insert(movements_key(index), record);
 }
 
@@ -345,7 +344,11 @@ pub fn put_arrivals(batch: &mut WriteBatch, index: u64, arrivals: &Arrivals) {
 #[must_use]
 pub fn link(previous: &Hash, movement: &Movement) -> Hash {
     let encoded = codec::encode(movement);
-    let fields = encoded.get(1..).unwrap_or_default();
+    // The fields of later formats, last first. Each takes one byte while it is unset, and is hashed only if it or a later one
+    // is set. So a new field changes no hash.
+    let later = [movement.corrects.is_none(), movement.recorded_by.is_none()];
+    let unset = later.into_iter().take_while(|is_unset| *is_unset).count();
+    let fields = encoded.get(1..encoded.len() - unset).unwrap_or_default();
     let hash = Sha256::new().chain_update(previous).chain_update([CHAIN_FORMAT]);
     hash.chain_update(fields).finalize().into()
 }

@@ -17,10 +17,10 @@ impl History {
     /// The movements of [these names](state::Data::history_names), each from its newest entry backwards.
     #[must_use]
     pub fn of_names<'a>(&'a self, names: &'a [PreviousSku]) -> SkuHistory<'a> {
-        let lines = |legacy: &'a PreviousSku| -> Box<dyn Iterator<Item = Line> + 'a> {
-            Box::new(self.of_sku(&legacy.name, legacy.newest))
+        let lines = |name: &'a PreviousSku| -> Box<dyn Iterator<Item = Line> + 'a> {
+            Box::new(self.of_sku(&name.name, name.newest))
         };
-        SkuHistory(names.iter().map(|legacy| lines(legacy).peekable()).collect())
+        SkuHistory(names.iter().map(|name| lines(name).peekable()).collect())
     }
 }
 

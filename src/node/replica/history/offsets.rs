@@ -2,7 +2,6 @@
 //!
 //! A table has the record's format byte, and then a sorted row for each movement: the hash of its SKU, its start and its end.
 //! Tables are derived, so they are not exported. A record of release 0.4 has none, and gets one in memory when it is first read.
-//! That release never reads the keys of tables, so they can be written before the version switch.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -10,8 +9,9 @@ use std::ops::Range;
 use cluster::codec;
 use cluster::durable::WriteBatch;
 use parking_lot::Mutex;
+use state::ledger::Movement;
 
-use super::{History, HistoryError, Lines, MOVEMENTS, OFFSETS, movements_key};
+use super::{Hash, History, HistoryError, Lines, MOVEMENTS, OFFSETS, movements_key};
 
 /// The size from which a record gets a table. That is about 150 movements.
 const RECORD_BYTES_MIN: usize = 16 * 1024;
@@ -37,17 +37,18 @@ fn key(index: u64) -> Vec<u8> {
 }
 
 /// The table of a record, unless that is small.
-fn table(lines: &Lines, record: &[u8]) -> Option<Vec<u8>> {
+fn table(record: &[u8]) -> Option<Vec<u8>> {
     if record.len() < RECORD_BYTES_MIN {
         return None;
     }
-    let (format, mut rest) = (*record.first()?, record);
-    let end_of = |bytes: &[u8]| u32::try_from(bytes.len()).ok().map(u32::to_be_bytes);
-    let mut rows: Vec<[Word; 3]> = Vec::with_capacity(lines.0.len());
-    for line in lines.0.iter().rev() {
-        let (end, encoded) = (end_of(rest)?, codec::encode_from(format, line));
-        rest = rest.strip_suffix(encoded.get(1..)?)?;
-        rows.push([hash(&line.0.sku), end_of(rest)?, end]);
+    let (&format, mut rest) = record.split_first()?;
+    let position =
+        |rest: &[u8]| u32::try_from(record.len() - rest.len()).ok().map(u32::to_be_bytes);
+    let mut rows: Vec<[Word; 3]> = Vec::new();
+    for _ in 0..codec::decode_next::<u64>(format, &mut rest).ok()? {
+        let start = position(rest)?;
+        let (movement, _): (Movement, Hash) = codec::decode_next(format, &mut rest).ok()?;
+        rows.push([hash(&movement.sku), start, position(rest)?]);
     }
     rows.sort_unstable();
     Some([&[format][..], rows.as_flattened().as_flattened()].concat())
@@ -69,20 +70,18 @@ pub(crate) fn ranges(rows: &[u8], sku: &str) -> Option<Vec<Range<usize>>> {
 }
 
 /// Adds the table of a large record to a batch.
-pub(super) fn put(batch: &mut WriteBatch, index: u64, lines: &Lines, record: &[u8]) {
-    if let Some(table) = table(lines, record) {
+pub(super) fn put(batch: &mut WriteBatch, index: u64, record: &[u8]) {
+    if let Some(table) = table(record) {
         batch.insert(key(index), table);
     }
 }
 
 /// Adds the table of a record from another node, if it has many movements.
 pub(super) fn put_imported(batch: &mut WriteBatch, record_key: &[u8], record: &[u8]) {
-    if record.len() >= RECORD_BYTES_MIN
-        && let Some((&MOVEMENTS, index)) = record_key.split_first()
+    if let Some((&MOVEMENTS, index)) = record_key.split_first()
         && let Ok(index) = <[u8; 8]>::try_from(index)
-        && let Ok(lines) = codec::decode::<Lines>(record)
     {
-        put(batch, u64::from_be_bytes(index), &lines, record);
+        put(batch, u64::from_be_bytes(index), record);
     }
 }
 
@@ -108,7 +107,7 @@ impl History {
     fn read_and_cache_table(&self, index: u64) -> Option<Lines> {
         let record = self.db.get(&movements_key(index)).ok()??;
         let lines: Lines = codec::decode(&record).ok()?;
-        if let Some(table) = table(&lines, &record) {
+        if let Some(table) = table(&record) {
             let mut tables = self.tables.lock();
             if tables.len() >= CACHED_TABLES_MAX {
                 tables.pop_first();

@@ -49,7 +49,7 @@ fn put_in_order(log: &mut PinnedLog) {
 
 /// The names of the variants and types in the commands and replies of a log.
 fn variants(log: &PinnedLog) -> BTreeSet<String> {
-    let mut state = state::State::for_replay();
+    let mut state = state::State::current();
     let mut names = BTreeSet::new();
     for entry in &log.entries {
         let command: Command = codec::decode(&entry.command).unwrap();
@@ -67,9 +67,9 @@ fn add_results(log: &mut PinnedLog) {
     let mut player = Player::new();
     let count = log.entries.len();
     for (n, entry) in (1..).zip(&mut log.entries) {
-        player.apply(entry);
+        player.apply(std::slice::from_ref(entry));
         let names: &[&str] = if n == count || n == count / 2 {
-            &["reply", "chain", "digest", "snapshot", "export", "verify"]
+            &["reply", "chain", "digest", "snapshot", "verify"]
         } else if n % DIGEST_EVERY == 0 {
             &["reply", "chain", "digest"]
         } else {

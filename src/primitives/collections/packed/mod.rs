@@ -50,19 +50,11 @@ impl<T: Serialize + DeserializeOwned> Packed<T> {
         zeros::decode(&self.bytes.slice).ok()
     }
 
-    /// Its size in bytes, in the oldest format that holds it. Rules depend on the size, so a field that a later release
-    /// adds must not change it for as long as the field is not used.
+    /// The size of the value in bytes. It grows with its type, so a stored sum of sizes is counted again at an upgrade.
     #[must_use]
     pub fn size(&self) -> u64 {
-        let (value, mut format) = (self.get(), formats::BASE);
-        loop {
-            let writer = formats::Writer::new(format);
-            let size = postcard::serialize_with_flavor(&writer.of(&value), Size::default());
-            if writer.needed() <= format {
-                return size.ok().and_then(|size| u64::try_from(size).ok()).unwrap_or(u64::MAX);
-            }
-            format = writer.needed();
-        }
+        let size = postcard::serialize_with_flavor(&self.get(), Size::default());
+        size.ok().and_then(|size| u64::try_from(size).ok()).unwrap_or(u64::MAX)
     }
 }
 
@@ -129,25 +121,5 @@ impl<T: Serialize + DeserializeOwned> Serialize for Packed<T> {
 impl<'de, T: Serialize + DeserializeOwned> Deserialize<'de> for Packed<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         T::deserialize(deserializer).map(|value| Self::new(&value))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[derive(Serialize, Deserialize)]
-    struct Grown {
-        units: u8,
-        #[serde(with = "formats::since_3")]
-        note: Option<u8>,
-    }
-
-    // A node of the later release would forget stored answers sooner than the others, and its state would differ.
-    #[test]
-    fn a_field_that_is_not_used_has_no_size() {
-        assert_eq!(Packed::new(&Grown { units: 7, note: None }).size(), 1);
-        let used = Packed::new(&Grown { units: 7, note: Some(9) });
-        assert_eq!((used.size(), used.get().note), (3, Some(9)));
     }
 }

@@ -122,7 +122,7 @@ impl Data {
 
     fn demand_of(&self, seller: &Seller<'_>, demand: Demand) -> i64 {
         let Seller { sku, key, channel, listing, .. } = seller;
-        let exposure = self.exposure_of(channel, listing).map(|n| n + listing.range.drafts());
+        let exposure = Self::exposure_of(channel, listing).map(|n| n + listing.range.drafts());
         match demand {
             Demand::Exposure => exposure.unwrap_or(LEVEL_MAX),
             // A listing of shared stock shows all of it, and has no claim to any.
@@ -187,7 +187,7 @@ impl Data {
         let lists = sellers.iter().map(|seller| seller.sources);
         let mut network = Network::new(supplies(lists, |at, _| self.covered_at(part, at).ticks()));
         for Seller { sku, channel, listing, sources, .. } in &sellers {
-            let exposure = i128::from(self.exposure_of(channel, listing).unwrap_or(0));
+            let exposure = i128::from(Self::exposure_of(channel, listing).unwrap_or(0));
             network.take(sources, exposure * self.kits.units_of(sku, part).ticks());
         }
         Amount::from_ticks(network.lacking()).ceil()

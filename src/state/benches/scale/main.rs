@@ -308,8 +308,8 @@ fn shown(took: &[(Duration, Duration)]) -> String {
 /// Writes the state in the encoding of a node's snapshots.
 fn write(data: &Data, file: &Path) -> Fallible<u64> {
     let mut to = BufWriter::new(File::create(file)?);
-    codec::encode_as(codec::NEWEST_FORMAT, &data.without_chunks(), &mut to)?;
-    codec::encode_chunks(codec::NEWEST_FORMAT, data.chunks(), &mut to)?;
+    codec::encode_into(&data.without_chunks(), &mut to)?;
+    codec::encode_chunks(data.chunks(), &mut to)?;
     to.flush()?;
     Ok(to.get_ref().metadata()?.len())
 }

@@ -81,8 +81,6 @@ pub fn fit(node: &Node, mut command: Command) -> Command {
         | Command::Resume { .. }
         | Command::PushNow { .. }
         | Command::Reconcile { .. }
-        | Command::ReportVersion { .. }
-        | Command::UseVersion(_)
         | Command::PutPlaces { .. }
         | Command::Read { .. }
         | Command::TakeOpening { .. }

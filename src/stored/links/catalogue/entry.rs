@@ -115,7 +115,6 @@ pub enum Hindrance {
     /// Its SKU cannot have it, for this reason.
     Refused(String),
     /// It links itself once it is published.
-    #[serde(rename = "since 4: Draft")]
     Draft,
 }
 

@@ -85,7 +85,6 @@ pub enum CatalogueRequest {
         abandon: bool,
     },
     /// Answers whether listings are meant to sell at 0.
-    #[serde(rename = "since 4: Backorders")]
     Backorders {
         /// Any id of each listing. Without ids, the answer is for the channel.
         ids: Vec<String>,

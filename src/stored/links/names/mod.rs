@@ -46,7 +46,6 @@ pub enum NameSource {
     /// A payload named it at this time of the channel's clock. A newer payload may name another SKU.
     Learned(Millis),
     /// The catalogue linked it.
-    #[serde(rename = "since 3: Linked")]
     Linked,
 }
 

@@ -33,13 +33,10 @@ pub enum EditUncertainty {
     /// The channel may have added the difference of a lost push, on top of a later one.
     LatePush,
     /// The decrease equals a sale of the same moment, which a payment plugin may have deducted twice.
-    #[serde(rename = "since 5: DeductedTwice")]
     DeductedTwice,
     /// The shop logs its writes, but no logged edit explains the difference.
-    #[serde(rename = "since 5: Unlogged")]
     Unlogged,
     /// The listing's own orders overlap the edit, so its size is an estimate.
-    #[serde(rename = "since 5: Busy")]
     Busy,
 }
 

@@ -37,10 +37,8 @@ pub enum Trace {
     /// The shop put the units of an order back on sale.
     Restocked,
     /// The shop reported writes that are left to a reading. No evaluated edit accounts for these `units` yet.
-    #[serde(rename = "since 5: Written")]
     Written { origin: WriteOrigin, is_raise: bool, units: i64 },
     /// An order took these units, at this time of the shop's clock.
-    #[serde(rename = "since 5: Sold")]
     Sold { units: i64, at: Millis },
 }
 

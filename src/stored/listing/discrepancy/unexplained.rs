@@ -45,13 +45,6 @@ impl Difference {
 }
 
 impl Unexplained {
-    /// Creates a list with `units` missing units, or an empty list unless `units` is positive.
-    #[must_use]
-    pub fn missing_until(units: i64, since: Millis, until: Millis) -> Self {
-        let found = Difference { units: -units, since, until, ..Difference::default() };
-        Self(if units > 0 { alloc::vec![found] } else { Vec::new() })
-    }
-
     /// Units that are gone and that no order explains yet.
     #[must_use]
     pub fn missing(&self) -> i64 {

@@ -17,15 +17,7 @@ use testkit::unlocked;
 
 fn open(dir: &Path) -> Result<Inbox, DbError> {
     let bounds = InboxLimits { waiting_bytes: 1 << 30, keep_ms: 1 << 40, free_disk: 0 };
-    unlocked(|| {
-        Inbox::open(
-            dir,
-            1,
-            state::machine::versions::LATEST_KNOWN,
-            bounds,
-            Arc::new(NodeMetrics::new()),
-        )
-    })
+    unlocked(|| Inbox::open(dir, 1, bounds, Arc::new(NodeMetrics::new())))
 }
 
 /// Opens the database directly.

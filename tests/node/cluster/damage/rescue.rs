@@ -114,7 +114,7 @@ async fn an_entry_that_crashes_the_nodes_is_left_out() {
 #[test]
 fn a_history_that_does_not_end_with_the_state_is_neither_sent_nor_taken() {
     let dir = tempfile::tempdir().unwrap();
-    let mut replica = Replica::for_replay(dir.path(), Arc::default()).unwrap();
+    let mut replica = Replica::open(dir.path(), Arc::default()).unwrap();
     let command = &codec::encode(&state::Command::Tick);
     replica.apply(&[CommittedCommand { index: 1, at_ms: 1, command }]).unwrap();
     let (mut local, mut sent, transfer) = (Vec::new(), Vec::new(), replica.transfer());
