@@ -5,6 +5,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use crate::durable::SyncObserver;
 use crate::error::NodeStartError;
@@ -55,6 +56,8 @@ pub struct ClusterConfig {
     pub clock: Clock,
     /// The id of the cluster.
     pub cluster_id: ClusterId,
+    /// Set by the caller while it does no work, because its machine replays. Peers see it in their status.
+    pub is_replaying: Arc<AtomicBool>,
     /// Receives the duration of each sync of the log.
     pub on_sync: Option<SyncObserver>,
     /// Answers a member's [`Raft::exchange_keys`](crate::Raft::exchange_keys).
@@ -116,6 +119,7 @@ impl ClusterConfig {
             append_window_bytes: 16 * 1024 * 1024,
             clock,
             cluster_id: Arc::new(|| None),
+            is_replaying: Arc::default(),
             on_sync: None,
             on_keys: None,
             removed_nodes: None,

@@ -160,7 +160,7 @@ pub fn frames() -> Vec<Vec<u8>> {
     ];
     let led = Led::Proposed { index: 9, bytes: b"reply".to_vec().into() };
     let replies = [
-        PeerReply::Pong { at_ms: 1_795_186_800_000 },
+        PeerReply::Pong { at_ms: 1_795_186_800_000, is_replaying: false },
         PeerReply::Voted { vote, granted: true, last: Some(id) },
         PeerReply::Appended(Appended::Conflict { at: id, hint: Some(Hint(vec![id])) }),
         PeerReply::TakesOver(Err("no".into())),

@@ -160,6 +160,7 @@ impl Raft {
             installer: installer.clone(),
             clock: Arc::clone(&config.clock),
             cluster_id: Arc::clone(&config.cluster_id),
+            is_replaying: Arc::clone(&config.is_replaying),
             leader_contact: LeaderContact::new(),
             recovery: recovery.clone(),
             outcasts: outcasts.clone(),

@@ -73,8 +73,18 @@ pub struct MemberStatus {
     pub lag: Option<u64>,
     /// True if the member has answered recently.
     pub reachable: bool,
+    /// True if another member has said that it [replays](crate::ClusterConfig::is_replaying).
+    pub is_replaying: bool,
     /// Why the last connection to the member failed, while it is not reachable.
     pub failure: Option<PeerFailure>,
+}
+
+impl MemberStatus {
+    /// Returns true if the member does its own work, so that nobody needs to stand in for it.
+    #[must_use]
+    pub const fn is_working(&self) -> bool {
+        self.reachable && !self.is_replaying
+    }
 }
 
 /// The reason why a peer cannot be reached.
@@ -151,6 +161,7 @@ impl View {
                 matched,
                 lag: lag.then(|| length(last_log).saturating_sub(length(matched))),
                 reachable,
+                is_replaying: reachable && self.peers.health(*id).is_replaying,
                 failure: if reachable { None } else { self.peers.failure(*id) },
             }
         });

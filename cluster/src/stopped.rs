@@ -112,21 +112,24 @@ impl StoppedNode {
             if entries.is_empty() {
                 return Ok(());
             }
-            for LogEntryForm { id, payload } in entries.into_iter().map(LogEntryForm::from) {
-                header.last = Some(id);
+            let entries: Vec<_> = entries.into_iter().map(LogEntryForm::from).collect();
+            let mut commands = Vec::new();
+            for LogEntryForm { id, payload } in &entries {
+                header.last = Some(*id);
                 match payload {
                     PayloadForm::Command { at_ms, bytes } if !skip.remove(&id.index) => {
-                        header.at_ms = header.at_ms.max(at_ms);
+                        header.at_ms = header.at_ms.max(*at_ms);
                         let (index, at_ms) = (id.index, header.at_ms);
-                        machine.apply(&[CommittedCommand { index, at_ms, command: &bytes.0 }])?;
-                        machine.afterwards().map_or(Ok(()), |work| work())?;
+                        commands.push(CommittedCommand { index, at_ms, command: &bytes.0 });
                     }
                     PayloadForm::Members(members) => {
-                        header.members = MembersAt { at: Some(id), members }
+                        header.members = MembersAt { at: Some(*id), members: members.clone() }
                     }
                     PayloadForm::Command { .. } | PayloadForm::Blank => {}
                 }
             }
+            machine.apply(&commands)?;
+            machine.afterwards().map_or(Ok(()), |work| work())?;
         }
     }
 

@@ -332,7 +332,7 @@ fn lies() -> [(&'static str, Answer); 5] {
     /// Answers pings correctly, because only a peer that counts as reachable is sent entries.
     fn unless_ping(purpose: u8, frame: &[u8], lie: Vec<u8>) -> Vec<u8> {
         match (purpose, call(frame)) {
-            (0, (id, 0)) => framed(&codec::encode(&(id, 0_u32, 1_700_000_000_000_u64))),
+            (0, (id, 0)) => framed(&codec::encode(&(id, 0_u32, 1_700_000_000_000_u64, false))),
             _ => lie,
         }
     }

@@ -86,7 +86,7 @@ pub struct MemberView {
     pub failure: Option<String>,
     /// Version of its commands; 0 if it runs another release than this node.
     pub command_version: u32,
-    /// Its release, such as `0.6`; null if this node has found that it runs another one.
+    /// Its release, such as `0.6`; null unless this node reaches it.
     pub release: Option<String>,
 }
 

@@ -486,6 +486,7 @@ async fn take_part(
     let cluster_id = identity::cluster_id(replica);
     let cluster_config = cluster::ClusterConfig {
         cluster_id,
+        is_replaying: node::replica::read(replica).replay_flag(),
         on_sync,
         on_keys,
         removed_nodes: Some(Arc::new(RemovalRules(Arc::clone(replica)))),

@@ -461,11 +461,14 @@ fn webhooks(admin: &AdminApi, issuers: Arc<Issuers>) -> WebhookServer {
     }
     let AdminParts { config, raft, replica, inbox, metrics, .. } = &**admin;
     let intake = Intake::new(inbox.clone(), &config.ingest, raft.removed());
+    let known_channels = admin.read().known_channels();
+    let is_replaying = admin.read().replay_flag();
     WebhookServer {
         config: Arc::clone(config),
         intake: intake.publishing(router(config, replica)),
         lull: Lull::of(replica),
-        known_channels: admin.read().known_channels(),
+        known_channels,
+        is_replaying,
         cluster: admin.member(),
         issuers,
         metrics: Arc::clone(metrics),

@@ -182,6 +182,7 @@ pub(crate) enum MemberChange {
 pub(crate) enum PeerReply {
     Pong {
         at_ms: u64,
+        is_replaying: bool,
     },
     Voted {
         vote: Vote,

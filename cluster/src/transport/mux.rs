@@ -43,6 +43,7 @@ pub(crate) enum CallError {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct PeerHealth {
     pub(crate) reachable: bool,
+    pub(crate) is_replaying: bool,
     /// The shortest round trip of late. Longer ones tell of load rather than of distance.
     pub(crate) round_trip: Option<Duration>,
     pub(crate) clock: Option<ClockReading>,
@@ -281,8 +282,8 @@ impl<'a> PeerConnection<'a> {
         if let Some((id, sent)) = self.ping.filter(|(id, _)| *id == response.id) {
             debug_assert!(!self.pending.contains_key(&id), "a ping has an id of its own");
             self.ping = None;
-            if let PeerReply::Pong { at_ms } = response.reply {
-                self.pong(sent, at_ms);
+            if let PeerReply::Pong { at_ms, is_replaying } = response.reply {
+                self.pong(sent, at_ms, is_replaying);
             }
         } else if let Some(done) = self.pending.remove(&response.id) {
             let _ = done.send(Ok(response.reply));
@@ -290,16 +291,17 @@ impl<'a> PeerConnection<'a> {
     }
 
     /// The best estimate is that the peer read its clock half a round trip ago.
-    fn pong(&self, sent: Instant, at_ms: u64) {
+    fn pong(&self, sent: Instant, at_ms: u64, is_replaying: bool) {
         if self.setup.purpose == Purpose::Control {
             let measured = sent.elapsed();
             let reading = ClockReading { at: sent + measured / 2, ms: at_ms };
             self.setup.health.send_if_modified(|health| {
-                let changed = !health.reachable;
+                let changed = !health.reachable || health.is_replaying != is_replaying;
                 let round_trip =
                     health.round_trip.map_or(measured, |estimate| closer(estimate, measured));
                 *health = PeerHealth {
                     reachable: true,
+                    is_replaying,
                     round_trip: Some(round_trip),
                     clock: Some(reading),
                 };

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use futures::stream::{self, SplitStream};
 use futures::{SinkExt, Stream, StreamExt};
@@ -48,6 +49,7 @@ pub(crate) struct Services {
     pub(crate) installer: Installer,
     pub(crate) clock: Clock,
     pub(crate) cluster_id: ClusterId,
+    pub(crate) is_replaying: Arc<AtomicBool>,
     pub(crate) leader_contact: LeaderContact,
     pub(crate) recovery: Recovery,
     pub(crate) outcasts: Outcasts,
@@ -146,7 +148,10 @@ impl Services {
     async fn handle(&self, request: PeerRequest, purpose: Purpose, from: u64) -> PeerReply {
         let failed = |error: &dyn std::fmt::Display| PeerReply::Failed(error.to_string());
         match request {
-            PeerRequest::Ping => PeerReply::Pong { at_ms: (self.clock)() },
+            PeerRequest::Ping => PeerReply::Pong {
+                at_ms: (self.clock)(),
+                is_replaying: self.is_replaying.load(Relaxed),
+            },
             PeerRequest::Membership => {
                 removal::respond(&self.core.metrics().borrow_watched(), from)
             }

@@ -46,7 +46,7 @@ async fn refuse(mut tcp: TcpStream, refusal: Refusal) -> io::Result<()> {
     }
     loop {
         if let (id, 0) = call(&frame(&mut tcp).await?) {
-            tcp.write_all(&framed(&codec::encode(&(id, 0_u32, FIRST_MS)))).await?;
+            tcp.write_all(&framed(&codec::encode(&(id, 0_u32, FIRST_MS, false)))).await?;
         }
     }
 }

@@ -1,10 +1,13 @@
 //! A node whose machine needs long for its own log starts all the same, and ends in the same state.
 
 use std::io::Read;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, RwLock, mpsc};
 use std::time::Duration;
 
-use cluster::{CommittedCommand, Halt, Raft, Snapshot, SnapshotTransfer, StateMachine, Swap};
+use cluster::{
+    CommittedCommand, Halt, NodeStatus, Raft, Snapshot, SnapshotTransfer, StateMachine, Swap,
+};
 
 use crate::common::{Counter, PATIENCE, Root, command, found, seats};
 
@@ -81,4 +84,21 @@ async fn a_slow_replay_holds_back_reads_and_snapshots_but_not_the_start() {
     node.barrier().await;
     assert_eq!(node.counter(), counter);
     root.end(vec![node]).await;
+}
+
+// Its shops would not be polled, because it is reachable and nobody stands in for it.
+#[tokio::test(flavor = "multi_thread")]
+async fn peers_know_while_a_member_replays() {
+    let root = Root::new();
+    let mut nodes = found(&seats(3, root.path())).await;
+    let config = nodes.pop().unwrap().stop().await.config();
+    let is_replaying = Arc::clone(&config.is_replaying);
+    is_replaying.store(true, Relaxed);
+    let raft = Raft::start(config, Arc::new(RwLock::new(Counter::default()))).await.unwrap();
+    let replays = |now: &NodeStatus| now.members[2].reachable && !now.members[2].is_working();
+    nodes[0].until("the third node replays", replays).await;
+    is_replaying.store(false, Relaxed);
+    nodes[0].until("the third node works", |now| now.members[2].is_working()).await;
+    raft.shutdown().await;
+    root.end(nodes).await;
 }

@@ -61,7 +61,7 @@ fn member_view(peer: MemberStatus) -> MemberView {
         reachable: peer.reachable,
         failure: peer.failure.map(|failure| failure.reason),
         command_version: if is_same_release { versions::CURRENT } else { 0 },
-        release: is_same_release.then(|| RELEASE.into()),
+        release: peer.reachable.then(|| RELEASE.into()),
     }
 }
 
@@ -456,7 +456,15 @@ mod tests {
             let member =
                 Member { id, region: String::new(), peer: String::new(), admin: String::new() };
             let reachable = failure.is_none();
-            MemberStatus { member, voter: true, matched: None, lag: None, reachable, failure }
+            MemberStatus {
+                member,
+                voter: true,
+                matched: None,
+                lag: None,
+                reachable,
+                is_replaying: false,
+                failure,
+            }
         };
         NodeStatus {
             id: 1,

@@ -405,7 +405,7 @@ async fn verify(target: &NodeAddress, wait_s: u64) -> Result<(), CommandError> {
 
 /// The members that run another release than the node.
 fn other_release(status: &ClusterStatus) -> Option<Vec<String>> {
-    let others = status.members.iter().filter(|member| member.release.is_none());
+    let others = status.members.iter().filter(|member| member.command_version == 0);
     let named = others.map(|member| format!("node {} ({})", member.id, cell(&member.region)));
     let named = named.collect::<Vec<_>>().join(", ");
     (!named.is_empty()).then(|| vec!["other release".into(), named])

@@ -262,6 +262,7 @@ pub(crate) fn status_at_once(id: u64, role: Role, voters: impl Iterator<Item = u
             admin: String::new(),
         },
         voter: true,
+        is_replaying: false,
         matched: None,
         lag: None,
         reachable: true,

@@ -412,7 +412,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let home = home(&status, requested);
         let gone = || {
             let mut members = status.members.iter();
-            !members.any(|status| Some(status.member.id) == home && status.reachable)
+            !members.any(|status| Some(status.member.id) == home && status.is_working())
         };
         home == Some(self.node) || (status.role == Role::Leader && gone())
     }

@@ -181,14 +181,15 @@ impl Endpoint {
         }
     }
 
-    /// Returns true if this node is the endpoint's home, or if it leads while the home cannot be reached. Two nodes
+    /// Returns true if this node is the endpoint's home, or if it leads while the home does not work. Two nodes
     /// that both push do no harm: leases exclude each other.
     fn is_mine(&self) -> bool {
         let status = self.cluster.status();
         let home = home(&status, self.config.home);
         let is_home = |status: &&cluster::MemberStatus| Some(status.member.id) == home;
-        let reachable = status.members.iter().find(is_home).is_some_and(|peer| peer.reachable);
-        home == Some(self.node) || (status.role == Role::Leader && !reachable)
+        let works =
+            status.members.iter().find(is_home).is_some_and(cluster::MemberStatus::is_working);
+        home == Some(self.node) || (status.role == Role::Leader && !works)
     }
 
     /// Returns true if a lease would return a message. With one message at a time, the next one waits until the one

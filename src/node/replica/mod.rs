@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 use cluster::durable::{self, WriteBatch, sync_dir};
@@ -78,7 +78,7 @@ pub struct Replica {
     prepared: Mutex<Option<Replayed>>,
     /// The small part of `old`, while `state` is behind it.
     outline: Option<Box<Data>>,
-    is_replaying: AtomicBool,
+    is_replaying: Arc<AtomicBool>,
     /// The hash of the newest movement.
     chain: Hash,
     /// Log index of the last command.
@@ -163,7 +163,7 @@ impl Replica {
             old: Some(Mutex::new(OldState::empty(dir))),
             prepared: Mutex::new(None),
             outline: None,
-            is_replaying: AtomicBool::new(false),
+            is_replaying: Arc::default(),
             chain: Hash::default(),
             index: 0,
             switch_index: None,
@@ -408,7 +408,7 @@ impl StateMachine for Replica {
         }
         history.check_end(index, &chain);
         Ok(Box::new(move |replica: &mut Self| {
-            *replica.is_replaying.get_mut() = old.as_ref().is_some_and(|old| !old.is_ready());
+            replica.is_replaying.store(old.as_ref().is_some_and(|old| !old.is_ready()), Relaxed);
             let old = std::mem::replace(&mut replica.old, old.map(Mutex::new));
             let old = (old, std::mem::replace(&mut replica.state, state), replica.outline.take());
             (replica.chain, replica.index) = (chain, index);

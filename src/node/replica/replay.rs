@@ -32,7 +32,8 @@ pub fn check_fits(format: u8, snapshot_bytes: u64, tail_bytes: u64) -> Result<()
     }
     Err(format!(
         "its snapshot and the log after it have {bytes} bytes, and this release can replay {bytes_max}. Nothing was changed. \
-         Start release {name} on all nodes, pause the traffic, stop them cleanly, and upgrade again"
+         Start release {name} again, pause the traffic, stop it cleanly, and upgrade. If the other members are upgraded and \
+         have a leader, move `raft` and `state` out of the data directory instead"
     ))
 }
 
@@ -246,10 +247,7 @@ fn spool(dir: &Path, write: impl FnOnce(&mut dyn Write) -> Result<(), Halt>) -> 
 
 fn failed(what: &str, error: &ReplayError) -> Halt {
     let next_step = match error {
-        ReplayError::TooLarge => {
-            ". If the other members have a leader, move `raft` and `state` out of the data directory, and start again. \
-             Otherwise see docs/operate/upgrade.md"
-        }
+        ReplayError::TooLarge => ". Follow the section Replay of docs/operate/upgrade.md",
         _ => "",
     };
     Halt(format!("{what} cannot be replayed by the rules of its release: {error}{next_step}"))

@@ -2,7 +2,8 @@
 //!
 //! So readers have a whole state that is behind. A module works outside the replica's lock, and webhooks go on meanwhile.
 
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use cluster::{CommittedCommand, Halt, codec};
 use sealed::Release;
@@ -47,7 +48,13 @@ impl Replica {
         self.is_replaying.load(Relaxed)
     }
 
-    /// Data whose cluster id, trust, settings, people and channels are current, also during a replay.
+    /// [`is_replaying`](Self::is_replaying), for readers that must not wait for the lock.
+    #[must_use]
+    pub fn replay_flag(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.is_replaying)
+    }
+
+    /// Data whose cluster id, trust, settings, people and channels follow each batch of a replay.
     #[must_use]
     pub fn outline(&self) -> &Data {
         self.outline.as_deref().unwrap_or(self.state.data())

@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Instant;
 
 use bytes::Bytes;
@@ -20,6 +21,7 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use crate::identity::IS_REPLAYING;
 use crate::inbox::accept::Intake;
 use crate::inbox::delivery::{WebhookAction, deliver};
 use crate::listen;
@@ -59,6 +61,8 @@ pub struct WebhookServer {
     pub lull: Lull,
     /// The channels that the cluster knows.
     pub known_channels: watch::Receiver<KnownChannels>,
+    /// True while these channels and their secrets may be outdated.
+    pub is_replaying: Arc<AtomicBool>,
     /// The cluster, which decides checkouts and knows where subscriptions have moved.
     pub cluster: ClusterMember,
     /// Fetches and caches the public keys that some channels sign with.
@@ -129,7 +133,11 @@ impl WebhookServer {
         if request.uri().path() == "/healthz" {
             return respond((StatusCode::OK, json!({ "ok": true })));
         }
+        let is_replaying = self.is_replaying.load(Relaxed);
         if request.uri().path().starts_with(checkout::PREFIX) {
+            if is_replaying {
+                return respond(retry_later(IS_REPLAYING));
+            }
             return respond(
                 Box::pin(self.checkout(request)).await.unwrap_or_else(|rejection| rejection),
             );
@@ -137,7 +145,13 @@ impl WebhookServer {
         let config = channel_name(request.uri()).and_then(|name| self.config.channel(name));
         let label = config.map_or("unknown", |channel| &channel.name).to_string();
         let is_from_sns = config.is_some_and(|channel| channel.kind.has_key("sns"));
-        let response = self.webhook(request).await.unwrap_or_else(|rejection| rejection);
+        let response = match self.webhook(request).await {
+            // The rest of the log may have the channel or its secret.
+            Err((StatusCode::NOT_FOUND | StatusCode::UNAUTHORIZED, _)) if is_replaying => {
+                retry_later(IS_REPLAYING)
+            }
+            Ok(response) | Err(response) => response,
+        };
         let response = if is_from_sns { for_sns(response) } else { response };
         self.metrics.count_response(&label, response.0.as_u16());
         if response.0 == StatusCode::OK {

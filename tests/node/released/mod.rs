@@ -22,6 +22,7 @@ use std::time::Duration;
 use base::clock;
 use serde_json::Value;
 use testkit::clock::faketime;
+use testkit::orders::Webhook;
 use testkit::{Cluster, Node, TOKEN, agree, orders, stockraft, until, until_true};
 use tokio::net::TcpSocket;
 
@@ -191,6 +192,14 @@ async fn three_nodes_of_release_0_5_are_upgraded_and_agree() {
     upgrade_three_nodes(RELEASE_0_5).await;
 }
 
+/// Checks a node whose data lacks migrations. A 401 would lose the webhook of a shop whose secret it does not know yet.
+async fn refuses_nothing_for_good(node: &Node, webhook: Webhook) {
+    let unknown = Webhook { secret: "a later secret".into(), ..webhook };
+    assert_eq!(node.webhook(&unknown).await.unwrap().status, 503);
+    let stock = node.call("GET", "/v1/stock/MUG", None).await.unwrap_err();
+    assert!(stock.contains("upgrading"), "{stock}");
+}
+
 async fn upgrade_three_nodes(release: Release) {
     let Some(faketime) = faketime() else { return };
     let _turn = turn().await;
@@ -206,6 +215,9 @@ async fn upgrade_three_nodes(release: Release) {
     cluster.nodes[0].start().await;
     let early = orders::create(LEFT + 100, "LEFT", 1);
     assert_eq!(cluster.nodes[0].webhook(&early).await.unwrap().status, 200);
+    if release.name != RELEASE_0_5.name {
+        refuses_nothing_for_good(&cluster.nodes[0], early).await;
+    }
     for node in &mut cluster.nodes[1..] {
         node.start().await;
     }

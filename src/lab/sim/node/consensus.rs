@@ -471,6 +471,7 @@ fn status(world: &World, own: usize) -> NodeStatus {
             admin: String::new(),
         },
         voter: true,
+        is_replaying: false,
         matched: None,
         lag: None,
         reachable: n == own || (world.is_connected(n) && world.is_connected(own)),
