@@ -489,7 +489,7 @@ async fn a_node_shows_its_health_and_ends_when_it_is_told_to() {
 // A worker that waits for messages must not hold up a deployment, and must not be disconnected without an answer.
 #[tokio::test(flavor = "multi_thread")]
 async fn who_waits_for_messages_is_answered_when_the_node_stops() {
-    let says = ("STOCKRAFT_LOG".to_string(), "info,stockraft::api=debug".to_string());
+    let says = ("STOCKRAFT_LOG".to_string(), "info,stockraft_api=debug".to_string());
     let mut cluster = Cluster::start(1, |node| node.env.push(says.clone())).await;
     let node = &cluster.nodes[0];
     assert_eq!(with_token(node, "PUT", "/v1/topics/jobs", TOKEN, "{}").await.status, 200);
