@@ -17,7 +17,7 @@ const UNFINISHED: &str = "unfinished";
 const MARK: &str = "journal.mark";
 const LOCK: &str = "journal.lock";
 
-/// What happens to a log that is still in sled.
+/// The treatment of a log that is still in sled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum SledLog {
     /// A journal replaces it.
