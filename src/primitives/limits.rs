@@ -214,7 +214,7 @@ pub const LISTED_AT_ONCE_MS: Millis = 10 * SECOND_MS;
 pub const PAID_WITHIN_MS: Millis = HOUR_MS;
 /// How long units are missing before the channel's orders are polled. Most webhooks arrive within this time.
 pub const ASKED_AFTER_MS: Millis = 8 * SECOND_MS;
-/// Listings of a channel that must fall within a minute, and without orders, for a second writer to be suspected.
+/// Listings of a channel that must be emptied without orders for a second writer to be evident.
 pub const FALLS_TOGETHER_MIN: usize = 10;
 /// The first backoff before a quantity that a second writer keeps overwriting is set again.
 pub const OVERWRITE_PAUSE_MIN_MS: Millis = 10 * SECOND_MS;
@@ -316,7 +316,7 @@ pub const SENT_ITEMS_MAX: usize = 20_000;
 pub const HIDDEN_ITEMS_MAX: usize = 500;
 /// Bytes of the id of a hidden item, and of the code and the parameters of a node's error.
 pub const CONDITION_BYTES_MAX: usize = 8 << 10;
-/// Units of one listing that are unlikely to be a single purchase.
+/// The smallest difference that raises an alert, unless it took the last units.
 pub const DRIFT_MIN: i64 = 3;
 /// How far the clocks of a channel and of the cluster may be apart. Units that were sold or put back on sale within
 /// this time of a reading may or may not be in it.
@@ -329,19 +329,15 @@ pub const DRIFTS_MAX: usize = 10_000;
 pub const EDIT_UNITS_MAX: i64 = 10_000;
 /// The factor that an implausible edit exceeds, in addition to [`EDIT_UNITS_MAX`].
 pub const EDIT_FACTOR_MAX: i64 = 10;
-/// Within this time after a push, an edit to one of its numbers may be another program's echo.
-pub const ECHO_WITHIN_MS: Millis = 5 * MINUTE_MS;
-/// Within this time, an edit and a receipt of the same units may be one shipment.
-pub const SAME_DELIVERY_WITHIN_MS: Millis = 12 * HOUR_MS;
-/// Equal increases of one listing that are accepted within [`SAME_DELIVERY_WITHIN_MS`]. More may be a loop with another
-/// program.
-pub const EQUAL_RAISES_MAX: usize = 2;
-/// Within this time, a second edit to the same number may be the work of a program, also of a daily one.
-pub const TYPED_KEEP_MS: Millis = 26 * HOUR_MS;
+/// A listing is quiet this long after its last order or lowering. An earlier edit may be another program's response.
+pub const QUIET_AFTER_MS: Millis = 5 * MINUTE_MS;
+/// How far a shop's clock may be ahead unnoticed. An order explains no reading from longer before its time.
+pub const CLOCK_AHEAD_MS: Millis = SECOND_MS;
+/// Within this time after a shop's number became a count, an earlier order is not deducted again, and the same increase
+/// needs a person.
+pub const COUNTED_KEEP_MS: Millis = 12 * HOUR_MS;
 /// Edits within a minute that count as many, if the shop should have reported them and did not.
 pub const UNREPORTED_TOGETHER_MIN: usize = 3;
-/// Recent events of one kind that a listing keeps.
-pub const TRACES_MAX: usize = 8;
 /// Listings of a channel that wait to be read or pushed. Beyond it, the check for drift pauses, so that sales never
 /// wait behind it.
 pub const RECONCILED_AT_ONCE_MAX: usize = 250;

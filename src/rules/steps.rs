@@ -2,8 +2,7 @@
 //!
 //! A rule *touches* each SKU that it changes, in the command's `Work`. The updates then recompute
 //! the *shares* (each listing's part of the stock) of these SKUs, schedule pushes to *stale*
-//! listings (those whose channel may show a wrong quantity), and create notices for people. Old
-//! logs replay only if the steps keep their order.
+//! listings (those whose channel may show a wrong quantity), and create notices for people.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -75,9 +74,8 @@ impl Engine {
             let first = self.dues.wakes.first().filter(|(time, ..)| *time <= now);
             let Some((_, channel, name)) = first else { break };
             let id = ListingId::parse(channel, name);
-            let edit = self.wake_listing(&id, now);
-            self.track_drift(work, &id, edit.unwrap_or_default());
-            self.check_balance(work, &id, now.saturating_sub(limits::UNEXPLAINED_KEEP_MS));
+            let ended = self.wake_listing(&id, now);
+            self.ask(work, &id, ended.unwrap_or_default(), false);
             work.touch(&id.sku, None);
         }
     }
@@ -122,6 +120,7 @@ impl Engine {
             self.share_out(work, sku);
         }
         self.follow_removals();
+        self.deferred_edits.clear();
         // Exposures (units that listings may still sell) do not change below, so they are added up once. The quantities
         // of kits depend on overlaps, so the overlaps come first.
         let mut exposures = Exposures::default();

@@ -38,6 +38,7 @@ pub mod messages;
 pub mod notices;
 pub mod order;
 pub mod people;
+pub mod retired;
 pub mod skus;
 pub mod stock;
 pub mod sync;

@@ -134,6 +134,8 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Reading<'_, '_, D> {
     ) -> Result<V::Value, D::Error> {
         if formats::since(name).is_some_and(|added| added > self.source.format) {
             return visitor.visit_unit();
+        } else if formats::has_retired(name, self.source.format) {
+            return visitor.visit_some(self);
         }
         let visitor = self.with(visitor);
         self.inner.deserialize_newtype_struct(name, visitor)

@@ -99,8 +99,7 @@ pub struct Other {
     /// Units that are missing there and count as sold, although their order has not arrived. Of a listing that shows a
     /// sum, only those count here and in `held` that would be drawn from the location.
     pub missing: i64,
-    /// Units that its channel holds, and those withheld for its drift. A drift is a difference that no order explained.
-    /// Withheld units stay off sale on all channels until a person decides on that difference.
+    /// Units that its channel holds, and those withheld for its [question](crate::sync::drift).
     pub held: i64,
 }
 
@@ -212,6 +211,12 @@ impl Data {
     /// The units of a stocked SKU that channels hold at a location.
     pub(crate) fn held_at(&self, part: &str, location: &str, exposures: &mut Exposures) -> Amount {
         self.exposed(part, location, exposures).held
+    }
+
+    /// The units that a channel may sell from some locations, less the held and the missing ones.
+    pub(crate) fn unsold(&self, sku: &str, channel: &str, sources: &[String]) -> i64 {
+        let exposures = &mut Exposures::default();
+        self.saleable_less(sku, channel, sources, |part, at| self.gone_at(part, at, exposures))
     }
 
     /// The held units, and those that are missing on a channel: they are sold, and their orders are on their way.
@@ -393,13 +398,12 @@ impl Data {
         // Missing units of a split SKU come off the share of the listing that sold them, otherwise off what all may
         // show.
         let (allocated, unsold) = if is_split {
-            (listing.allocated, listing.allocated - listing.missing())
+            (listing.allocated, listing.allocated - listing.missing() + self.kept(key, sku).min(0))
         } else {
             let unsold = self
                 .saleable_less(sku, channel, sources, |part, at| self.gone_at(part, at, exposures));
-            // Two corrections apply to this listing only. A manual raise is `carried` until it is evaluated, and `kept` until
-            // a decision. `overwritten` units were taken off sale by another program. `gone_at` omits them, so that they
-            // lower no other listing.
+            // Some corrections apply to this listing only: a surplus that it keeps, and units that another program took off
+            // sale. `gone_at` omits those, so that they lower no other listing.
             let own = listing.carried() + self.kept(key, sku)
                 - listing.discrepancy.unexplained().overwritten();
             (self.saleable(sku, channel, sources).max(0), unsold.saturating_add(own))

@@ -19,7 +19,6 @@ use crate::limits::LISTED_WITHIN_MS;
 use crate::links::catalogue::{CatalogueItem, LinkState, Presence, Tracking};
 use crate::links::names::NameSource;
 use crate::listing::{Listing, ListingKey};
-use crate::sync::edits::EditMode;
 use crate::sync::unshipped::{leave_room, resalable};
 use crate::{Data, Engine, Id, Millis};
 
@@ -80,8 +79,7 @@ impl Data {
             self.saleable_less(sku, channel, sources, |part, at| self.held_at(part, at, exposures));
         let is_split = self.is_split(sku);
         let (key, _) = ListingKey::parse(channel, name);
-        let with_kept = free.saturating_add(self.kept(&key, sku));
-        let share = if is_split { listing.allocated.min(free) } else { with_kept }.max(0);
+        let share = if is_split { listing.allocated.min(free) } else { free }.max(0);
         let by_policy = self
             .policy_of(sku)
             .map_or(share, |policy| policy.shown_of(channel, share, listing.velocity.buffer).1);
@@ -147,14 +145,14 @@ impl Data {
         let is_on_purpose = allocation.desired - listing.range.set_aside() == shown.max(0);
         Some(if channel_state.definition.shadow || channel_state.is_paused(self.now) {
             Obstacle::NotUpdated
-        } else if matches!(allocation.room, RaiseLimit::Uncounted | RaiseLimit::Disputed) {
+        } else if matches!(allocation.room, RaiseLimit::Uncounted | RaiseLimit::Disputed)
+            || listing.carried() + self.kept(&key, sku) > 0
+        {
             Obstacle::Undecided
         } else if listing.push.error().is_some() {
             Obstacle::Refused
-        } else if listing
-            .discrepancy
-            .overwrite()
-            .is_some_and(|overwrite| overwrite.paused_until.is_some())
+        } else if self.kept(&key, sku) < 0
+            || listing.discrepancy.overwrite().is_some_and(|last| last.paused_until.is_some())
         {
             Obstacle::SecondWriter
         } else if is_on_purpose && matches!(allocation.room, RaiseLimit::OrdersUnread) {
@@ -178,17 +176,13 @@ impl Data {
         self.kits.related(sku).into_iter().any(|sku| {
             let mut listings =
                 self.stock.get(sku.as_str()).into_iter().flat_map(|stock| stock.listings.iter());
-            listings.any(|(key, listing)| {
-                let takes_edits = self.edit_mode(key.channel()) != EditMode::Overwrite;
-                let mut found = listing.discrepancy.unexplained().found().iter();
-                found.any(|difference| {
-                    difference.origin.is_hidden() && times.contains(&difference.since)
-                }) || takes_edits
-                    && listing
-                        .discrepancy
-                        .unexplained()
-                        .edits()
-                        .any(|difference| evaluated.contains(&difference.since))
+            listings.any(|(_, listing)| {
+                let waiting = listing.discrepancy.unexplained();
+                waiting
+                    .found()
+                    .iter()
+                    .any(|one| one.origin.is_hidden() && times.contains(&one.since))
+                    || waiting.edits().any(|one| evaluated.contains(&one.since))
             })
         })
     }

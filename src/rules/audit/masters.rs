@@ -53,7 +53,7 @@ impl Data {
         let (key, _) = self
             .listed_on(erp, sku)
             .find(|(key, listing)| self.sources_of(key, listing) == [location])?;
-        Some(self.drifts.by_listing.get(&ListingId { key, sku: sku.into() })?.adjustment())
+        Some(self.drifts.by_listing.get(&ListingId { key, sku: sku.into() })?.units)
     }
 
     /// The cause of a level's difference from its ERP, and the units on hand by the ERP, less pending shipments.

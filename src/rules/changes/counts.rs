@@ -120,7 +120,7 @@ impl Engine {
             self.record_manager(work, location, &Manager::Feed(feed));
             Evidence::FeedRow(at, -movement.amount())
         } else {
-            self.end_withholding(work, sku, location, at);
+            self.end_questions(work, sku, location, at);
             Evidence::Count(at)
         };
         if !is_repeat {

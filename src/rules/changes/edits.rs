@@ -1,23 +1,26 @@
-//! Makes *edits* undoable: quantities that a person changed in a shop, and that the ledger
-//! accepted.
+//! Makes the answers to [questions](crate::sync::drift) undoable.
 //!
-//! The edits that one command records form one *change*: a set of movements that are undone
-//! together. Its id is the command's log index.
+//! The answers of one command form one *change*: a set of movements that are undone together. Its id is the command's log index.
 
 use super::{ChangeHeader, ChangeKind};
+use crate::ledger::Movement;
+use crate::listing::ListingId;
 use crate::machine::{Engine, Work};
 
 /// The most edits that the summary of a change names.
 const NAMED_EDITS_MAX: u64 = 5;
 
 impl Engine {
-    /// Keeps the movements of an edit, from the number `first` on, in the change of this command.
-    pub(crate) fn keep_edit(&mut self, work: &mut Work, channel: &str, first: usize) {
-        let Some(movement) = work.effects.movements.get(first) else { return };
-        let id = work.stamp.index;
-        let summary =
-            alloc::format!("{} {:+} at {}", movement.sku, movement.quantity, movement.location);
-        let name = alloc::format!("Edited in {channel}");
+    /// Keeps an answer in the change of this command, with its movements from the number `first` on.
+    pub(crate) fn keep_answer(&mut self, work: &mut Work, listing: &ListingId, first: usize) {
+        let (id, channel) = (work.stamp.index, listing.channel());
+        let (name, summary) = match work.effects.movements.get(first) {
+            Some(Movement { sku, quantity, location, .. }) => (
+                alloc::format!("Edited in {channel}"),
+                alloc::format!("{sku} {quantity:+} at {location}"),
+            ),
+            None => (alloc::format!("Overruled {channel}"), listing.sku.as_str().into()),
+        };
         if !self.data.changes.by_id.contains_key(&id) {
             let kind = ChangeKind::Movements;
             self.begin_new(

@@ -79,6 +79,7 @@ impl Engine {
         }
         changes.undoing.insert(id);
         self.continue_undo(work);
+        self.reopen_questions(work, id);
         Reply::Done
     }
 

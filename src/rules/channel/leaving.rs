@@ -177,14 +177,7 @@ impl Engine {
             {
                 *at = work.stamp.now;
             }
-            // Its drift ends undecided, and the withheld and waiting units go on sale.
-            if self.data.withheld(&id.key, sku) > 0 || !self.waiting_at(&id).is_empty() {
-                let listing = self.data.listing_at(&id).unwrap_or_default();
-                let locations = self.data.sources_at(&id, &listing).to_vec();
-                for location in &locations {
-                    self.request_count(work, sku, location);
-                }
-            }
+            self.hold_for_count(work, &id);
             self.keep_link(&id);
             self.drop_listing(&id);
             self.forget_if_gone(id.channel());

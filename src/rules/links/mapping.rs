@@ -365,7 +365,8 @@ impl Engine {
         if was_leaving {
             self.return_unlinked_units(listing_id);
         }
-        if old != ListingSpec::default() {
+        // Nothing is known about an offer with another id.
+        if old != ListingSpec::default() && !ids.contains(&old.id) {
             self.data.forget_drift(listing_id);
         }
         self.forget_ids(listing_id, &old);

@@ -251,6 +251,9 @@ impl Data {
         for (n, writes, entries) in self.drifts.by_listing().entries().buckets() {
             visitor.bucket("drifts", n, writes, &entries);
         }
+        for (n, writes, entries) in self.drifts.answered.entries().buckets() {
+            visitor.bucket("answered", n, writes, &entries);
+        }
         visitor.part("drift", &self.drifts.last());
         self.queue.visit(visitor);
         visitor.part("locations", &self.locations);

@@ -43,7 +43,7 @@ use crate::stock::escrow::Holder;
 use crate::stock::reservation::ReservationStatus;
 use crate::sync::DueListings;
 use crate::sync::dues::{IndexEntries, ListingCounts, ListingIndexes};
-use crate::sync::edits::recording::ReplacedEdit;
+use crate::sync::explaining::DeferredEdit;
 use crate::{Effects, Id, Millis, NodeId, Reply, Stamp, limits};
 
 pub use stored::machine::versions;
@@ -73,7 +73,7 @@ pub struct Engine {
     /// The search in catalogues.
     pub(crate) catalogue: CatalogueIndex,
     /// Empty between two commands.
-    pub(crate) replaced_edits: Vec<ReplacedEdit>,
+    pub(crate) deferred_edits: Vec<DeferredEdit>,
     pub(crate) journal: ChangeJournal,
     /// Set by [`Engine::shrink_tables`].
     pub(crate) entries_max: Option<usize>,
@@ -154,7 +154,7 @@ impl Engine {
             overlaps: Overlaps::default(),
             order_index: OrderIndex::default(),
             catalogue,
-            replaced_edits: Vec::new(),
+            deferred_edits: Vec::new(),
             journal: ChangeJournal::default(),
             entries_max: None,
         };

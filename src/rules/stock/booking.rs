@@ -12,7 +12,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use crate::ledger::{Booker, Level, Movement, MovementKind, MovementRejection};
-use crate::listing::{Listing, ListingId, ListingKey, OrderTiming, PendingChange};
+use crate::listing::{Listing, ListingId, ListingKey, PendingChange};
 use crate::machine::{Engine, Work};
 use crate::notices::SkuBefore;
 use crate::stock::Stock;
@@ -376,15 +376,11 @@ impl Engine {
             _ => return,
         };
         let shows_on_hand = channel_state.definition.shows_on_hand();
-        let ordered_at =
-            if movement.kind == MovementKind::Sale { movement.ordered_at } else { None };
-        let timing = OrderTiming::new(
-            movement.occurred,
-            ordered_at,
-            &channel_state.definition,
-            self.data.now,
-        );
-        let sold_at = time_of_sale(movement);
+        let is_placed = movement.kind == MovementKind::Sale;
+        let at = movement.ordered_at.filter(|_| is_placed).or(movement.occurred);
+        // A shop that holds unpaid units takes them off sale at the payment.
+        let holds_unpaid = channel_state.definition.capabilities().holds_unpaid;
+        let deducted_at = if holds_unpaid { movement.occurred } else { at };
         let moved = self.moved_by(channel, movement);
         let paced =
             if movement.kind == MovementKind::Sale { paced(movement, &moved) } else { None };
@@ -394,28 +390,22 @@ impl Engine {
             if shows_on_hand && !is_paced {
                 continue;
             }
-            self.trace_sale(id, movement);
             let is_uncertain = units < 0 && is_uncertain(movement, id, &moved);
             // One change for both, because each unpacks the listing and packs it again.
             let rest = self.change_listing(id, |listing| {
-                let timing = if listing.discrepancy.is_uncounted() { None } else { timing };
-                let read_since =
-                    timing.map_or(0, |timing| listing.record_order(timing, units, now));
-                if is_uncertain && timing.is_some() {
-                    // The shop may take these units off, although they are no open sale.
-                    listing.tolerate(-units, now);
-                }
+                // A first count is a level, so any order explains it.
+                let at = at.filter(|_| !listing.discrepancy.is_uncounted());
                 if is_paced {
                     listing.velocity.sold = listing.velocity.sold.saturating_add(sold(movement));
                 }
                 match (shows_on_hand, is_uncertain) {
                     (true, _) => None,
-                    (false, true) => Some(-listing.maybe_sold(-units, now)),
-                    (false, false) => Some(listing.moved(units, read_since, sold_at, now)),
+                    (false, true) => Some(-listing.maybe_sold(-units, at, now)),
+                    (false, false) => Some(listing.moved(units, at, now)),
                 }
             });
             if let Some(rest) = rest.flatten() {
-                self.record_explained(id, units, rest, movement.occurred);
+                self.record_explained(id, units, rest, deducted_at);
             }
         }
     }
@@ -514,11 +504,6 @@ fn booker(work: &Work, movement: &NewMovement<'_>) -> Option<Booker> {
         Some(channel) if movement.is_reported => Some(Booker::Channel(channel.into())),
         _ => work.token.clone().map(Booker::Token),
     }
-}
-
-/// The time of a sale by its channel's clock; `None` for any other movement.
-fn time_of_sale(movement: &NewMovement<'_>) -> Option<Millis> {
-    movement.ordered_at.or(movement.occurred).filter(|_| movement.kind == MovementKind::Sale)
 }
 
 /// Returns true for a listing that the channel may or may not have lowered: that of a kit's component, or one of several.

@@ -1,148 +1,281 @@
-//! A person's decisions on drifts: differences between a channel and the ledger that no order
-//! explained.
+//! Answers to questions. "The shop is right" is a count at the time of the reading, and "my stock is right" moves nothing.
 //!
-//! Accepting a drift adjusts the ledger. Either decision removes the drift, and ends the
-//! *withholding* that kept its missing units off sale.
+//! A person's answer is a change, and its undo brings the question back.
 
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::drift::{Drift, ShopDecision};
+use super::drift::{Edit, ShopDecision};
 use crate::Reply;
-use crate::allocation::sums::spread;
-use crate::ledger::{MovementKind, MovementRejection};
-use crate::listing::{EditUncertainty, Listing, ListingId};
+use crate::changes::later_than;
+use crate::ledger::{MovementKind, MovementRejection, Occurrence};
+use crate::listing::{Counted, ListingId, Overlap};
 use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
 
+/// The answer to a question.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Answer {
+    /// A person says that the shop is right.
+    Accept,
+    /// A person says that the stock is right.
+    Reject,
+    /// The channel accepts the edit by itself.
+    ByChannel,
+}
+
 impl Engine {
-    /// Decides on all drifts of a shop that the person has seen. Accepting skips implausible
-    /// drifts, and those that the ledger cannot follow.
+    /// Answers the questions of a shop that the person has seen. Accepting skips implausible
+    /// numbers, and those that the ledger cannot follow.
     pub fn decide_all(&mut self, work: &mut Work, decision: &ShopDecision) -> Reply {
-        let ShopDecision { channel, through, accept } = decision;
-        let drifts = self.data.drifts.of_shop(channel).filter(|(_, drift)| {
-            drift.number <= *through
-                && !(*accept && drift.edits.uncertainty == Some(EditUncertainty::Implausible))
+        let ShopDecision { channel, through, accept, only } = decision;
+        let only: Option<BTreeSet<u64>> =
+            only.as_ref().map(|numbers| numbers.iter().copied().collect());
+        let data = &self.data;
+        let selected = data.drifts.by_listing.entries().iter().filter(|(id, drift)| {
+            let is_selected = match (&only, id.key.location()) {
+                (None, location) => location.is_none(),
+                (Some(only), location) => {
+                    only.contains(&drift.number)
+                        && location.is_none_or(|at| data.master_of(&id.sku, at).is_some())
+                }
+            };
+            is_selected
+                && id.channel() == channel
+                && drift.number <= *through
+                && !(*accept && data.asked_edit(id, drift.edit).is_implausible())
         });
-        for id in drifts.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
-            // An earlier decision may have settled it.
-            if let Some(drift) = self.data.drifts.by_listing.get(&id).copied() {
-                self.decide_on(work, &id, drift, *accept);
+        for id in selected.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+            // An earlier answer may have settled it.
+            if self.data.drifts.by_listing.get(&id).is_some() {
+                self.decide_on(work, &id, *accept);
             }
         }
         Reply::Done
     }
 
-    /// Applies a person's decision on a drift. If the channel was right, the ledger follows it; otherwise nothing
-    /// moves.
+    /// Applies a person's answer to the question with this number.
     pub fn decide(&mut self, work: &mut Work, number: u64, accept: bool) -> Reply {
         let drifts = self.data.drifts.by_listing.entries();
         let found = drifts.iter().find(|(_, drift)| drift.number == number);
-        let Some((id, drift)) = found.map(|(id, drift)| (id.clone(), *drift)) else {
+        let Some(id) = found.map(|(id, _)| id.clone()) else {
             let reason =
                 "there is no such drift: it was decided on, or has changed since; list them again";
             return Reply::Rejected(reason.into());
         };
-        self.decide_on(work, &id, drift, accept)
+        self.decide_on(work, &id, accept)
     }
 
-    fn decide_on(&mut self, work: &mut Work, id: &ListingId, drift: Drift, accept: bool) -> Reply {
-        if let Some(location) = id.key.location() {
-            if self.data.master_of(&id.sku, location).is_some() {
-                self.decide_followed(work, id, accept);
-                return Reply::Done;
-            } else if accept {
-                self.record_count(id.channel(), &id.sku, location, work.stamp.now);
-            } else {
-                self.end_dispute(work, &id.sku, location);
-            }
-        } else if accept && let Err(reason) = self.follow(work, id, drift) {
-            return Reply::Rejected(reason);
+    fn decide_on(&mut self, work: &mut Work, id: &ListingId, accept: bool) -> Reply {
+        let Some(location) = id.key.location() else {
+            let answer = if accept { Answer::Accept } else { Answer::Reject };
+            return self.answer(work, id, answer).map_or_else(Reply::Rejected, |()| Reply::Done);
+        };
+        if self.data.master_of(&id.sku, location).is_some() {
+            self.decide_followed(work, id, accept);
+            return Reply::Done;
+        } else if accept {
+            self.record_count(id.channel(), &id.sku, location, work.stamp.now);
+        } else {
+            self.end_dispute(work, &id.sku, location);
         }
-        self.end_drift(work, id);
+        self.data.drifts_mut().forget(id);
         Reply::Done
     }
 
-    /// Adjusts the stock on hand by the units of a drift.
-    fn follow(&mut self, work: &mut Work, id: &ListingId, drift: Drift) -> Result<(), String> {
-        let (channel, sku) = (id.channel(), id.sku.as_str());
-        let Some(channel_state) = self.data.channels.get(channel) else {
-            return Err(alloc::format!("there is no channel {channel:?} any more"));
+    /// Answers the question about a listing, and those that its number replaces.
+    pub(super) fn answer(
+        &mut self,
+        work: &mut Work,
+        id: &ListingId,
+        answer: Answer,
+    ) -> Result<(), String> {
+        let settled = self.data.settled_edit(id);
+        // A newer surplus has a wait of its own.
+        let edit = match answer {
+            Answer::ByChannel => settled,
+            _ => self.data.asked_edit(id, settled),
         };
-        let listing = self.data.listing_at(id).unwrap_or_default();
-        // Missing units come off the locations as an order's would. A surplus goes to the first
-        // location.
-        let has = |location: &str| {
-            if drift.units < 0 { self.data.available(sku, location) } else { i64::MAX }
-        };
-        let parts =
-            spread(channel_state.sources_of(&listing), drift.adjustment().saturating_abs(), has)
-                .into_iter();
-        let parts: Vec<(String, i64)> =
-            parts.map(|(at, units)| (at.clone(), units * drift.units.signum())).collect();
-        let again = self.repeated_units(id, &listing, &drift);
-        if ![0, drift.units, drift.edits.last_units].contains(&again) {
-            let shown = listing.range.shown().unwrap_or(0);
-            return Err(alloc::format!(
-                "{channel} shows {shown} by now, which differs by {again} from what its orders explain. Wait until an \
-                 order explains that or it is listed as a drift, or count the stock"
-            ));
+        let found_at = edit.found_at.unwrap_or(work.stamp.now);
+        let is_edited =
+            self.data.listing_at(id).is_some_and(|listing| self.data.is_edited(id, &listing));
+        let left = self.data.after_answer(id, edit, answer != Answer::Reject);
+        let adjustment = edit.adjustment(self.data.held_before(id, edit));
+        if answer == Answer::Reject {
+            self.keep_answer(work, id, work.effects.movements.len());
+        } else {
+            self.adjust_to_edit(work, id, edit, adjustment)?;
+            let change = work.stamp.index;
+            self.keep_count(id, Counted { change, units: adjustment, shown: edit.shown, found_at });
         }
-        let (recipe, cause) =
-            (self.data.kits.recipe(sku), alloc::format!("drift:{}", drift.number));
-        let occurred = Some(drift.since);
-        let bookings = parts.iter().map(|(location, units)| NewMovement {
-            parts: &recipe,
-            channel: Some(channel),
-            reason: Some("a person found that the channel was right"),
-            occurred,
-            ..NewMovement::new(work, MovementKind::Adjustment, sku, *units, location, &cause)
-        });
-        let bookings: Vec<NewMovement<'_>> = bookings.collect();
-        let first = work.effects.movements.len();
-        for movement in &bookings {
-            self.record_movement(work, movement).map_err(MovementRejection::reason)?;
+        if is_edited {
+            self.change_listing(id, |listing| {
+                listing.discrepancy.unexplained_mut().forget_surplus(found_at);
+            });
         }
-        if !listing.discrepancy.is_uncounted() {
-            self.store_as_edit(work, id, &drift, first);
-        }
-        // The channel shows the accepted number again, so that is no difference any more.
-        if again != 0 && !self.data.shows_on_hand(channel) {
-            self.change_listing(id, |listing| listing.discrepancy.unexplained_mut().explain(again));
-        }
-        for movement in &bookings {
-            self.record_on_hand(movement);
-            if self.data.listing_at(id).is_some_and(|listing| listing.discrepancy.is_uncounted()) {
-                // The first count of a SKU explains the differences of all its channels.
-                self.explain_moved(movement);
+        for (other, left) in left {
+            let ended = if other == *id { edit } else { self.data.settled_edit(&other) };
+            if answer != Answer::ByChannel && left.units == 0 && ended.units != 0 {
+                let (change, now) = (work.stamp.index, work.stamp.now);
+                // A surplus was set back, and must not return to sale by an undo.
+                let ended = Edit { kept: ended.kept.min(0), ..ended };
+                self.data.drifts_mut().keep_answered(&other, change, ended, now);
             }
-            self.count_in(work, sku, movement.location);
+            self.put_edit(work, &other, left);
         }
         Ok(())
     }
 
-    /// Stores an accepted drift as an edit that can be undone. Its movements begin at index `first`.
-    fn store_as_edit(&mut self, work: &mut Work, id: &ListingId, drift: &Drift, first: usize) {
-        self.keep_edit(work, id.channel(), first);
-        self.trace_accepted_drift(id, drift, work.stamp.index);
-        self.mark_recorded(id, drift.units, drift.edits.typed);
+    /// Adjusts the stock so that a listing shows the number of its edit, as a change that can be undone.
+    pub(super) fn adjust_to_edit(
+        &mut self,
+        work: &mut Work,
+        id: &ListingId,
+        edit: Edit,
+        adjustment: i64,
+    ) -> Result<(), String> {
+        let (channel, sku) = (id.channel(), id.sku.as_str());
+        let Some(listing) = self.data.listing_at(id) else {
+            return Err(alloc::format!("{channel} has no listing of {sku:?} any more"));
+        };
+        if self.data.is_beside_master(id, adjustment) {
+            return Err(alloc::format!(
+                "an ERP, a feed or a marketplace counts the stock of {sku:?}: correct it there"
+            ));
+        } else if adjustment > 0 && self.data.kits.components(sku).is_some() {
+            return Err(MovementRejection::Kit.reason().into());
+        }
+        let change = work.stamp.index;
+        let (cause, reason) =
+            (alloc::format!("edit:{change}"), alloc::format!("edited in {channel}"));
+        let places = self.data.spread_adjustment(id, adjustment).into_iter();
+        let places: Vec<(String, i64)> = places.map(|(at, units)| (at.into(), units)).collect();
+        let (first, parts) = (work.effects.movements.len(), self.data.stocked_parts(sku));
+        for ((location, units), (part, each)) in
+            places.iter().flat_map(|place| parts.iter().map(move |part| (place, part)))
+        {
+            let movement = NewMovement {
+                channel: Some(channel),
+                is_reported: work.token.is_none(),
+                reference: Some(alloc::format!("change {change}")),
+                reason: Some(&reason),
+                occurred: edit.found_at,
+                ..NewMovement::new(work, MovementKind::Adjustment, part, 0, location, &cause)
+                    .of_amount(*each * *units)
+            };
+            if *units != 0 {
+                self.record_movement(work, &movement).map_err(MovementRejection::reason)?;
+                self.record_on_hand(&movement);
+            }
+            if listing.discrepancy.is_uncounted() {
+                // The first count of a SKU explains the differences of all its channels.
+                self.explain_moved(&NewMovement { is_reported: false, ..movement });
+            }
+            self.count_in(work, part, location);
+            if edit.overlap == Overlap::Inexact {
+                self.request_count(work, part, location);
+            }
+        }
+        if !listing.discrepancy.is_uncounted() && adjustment != 0 {
+            self.keep_answer(work, id, first);
+        }
+        let was_lowered = edit.lowered > self.data.held_before(id, edit);
+        for other in self.data.same_stock(id).into_iter().filter(|other| other != id) {
+            self.change_listing(&other, |listing| listing.allow_for_count(adjustment, was_lowered));
+        }
+        self.change_listing(id, |listing| {
+            listing.discrepancy.clear_overwrite();
+            if edit.kept <= 0 && adjustment > 0 {
+                listing.allow_for_count(adjustment, true);
+            }
+        });
+        Ok(())
     }
 
-    /// The units of waiting differences that may repeat the drift's edit, after a push set the shop
-    /// back.
-    fn repeated_units(&self, id: &ListingId, listing: &Listing, drift: &Drift) -> i64 {
-        // The shop was not set back, so a new difference is no repetition.
-        if self.data.has_standing_edit(id) {
-            return 0;
+    /// Remembers that a listing's quantity became a count, so that an earlier order is not deducted again.
+    pub(super) fn keep_count(&mut self, id: &ListingId, count: Counted) {
+        self.change_listing(id, |listing| listing.discrepancy.counted = Some(count));
+        if let Some(channel) = self.data.channel_mut(id.channel()) {
+            channel.counted_at = channel.counted_at.max(count.found_at);
         }
-        // A difference from before a lowering was set back is no repetition either. It is another
-        // edit, or another part of this one.
-        let is_lowering = drift.units < 0
-            && drift.edits.found_at.is_some()
-            && !listing.discrepancy.is_uncounted();
-        let set_back = if is_lowering { drift.since } else { 0 };
-        let later =
-            listing.discrepancy.unexplained().edits().filter(|found| set_back <= found.since);
-        later.map(|found| found.units).sum()
+    }
+
+    /// Takes back the units of a count that an earlier order has moved a second time.
+    pub(super) fn correct_count(&mut self, work: &mut Work, id: &ListingId, count: Counted) {
+        let Counted { change, units, found_at, .. } = count;
+        let listing = self.data.listing_at(id).unwrap_or_default();
+        let location = self.data.sources_at(id, &listing).first().cloned();
+        let is_undone =
+            self.data.changes.by_id().get(&change).is_some_and(|own| own.undo.is_some());
+        let Some(location) = location.filter(|_| !is_undone) else { return };
+        let reason = alloc::format!("the count in {} includes this order", id.channel());
+        let (cause, first) = (alloc::format!("edit:{change}"), work.effects.movements.len());
+        for (part, each) in self.data.stocked_parts(&id.sku) {
+            let movement = NewMovement {
+                is_reported: true,
+                reference: Some(alloc::format!("change {change}")),
+                reason: Some(&reason),
+                occurred: Some(found_at),
+                ..NewMovement::new(work, MovementKind::Adjustment, &part, 0, &location, &cause)
+                    .of_amount(each * -units)
+            };
+            let at = later_than(Some(found_at), work.stamp.now);
+            // A level at its limit keeps the lower quantity.
+            let _ = self.correct(work, &movement, &Occurrence::new(&part, change, at));
+        }
+        self.add_to_change(work, change, first);
+    }
+
+    /// Keeps released units as an answered question, so that an undo takes them off sale again.
+    pub(super) fn keep_released(&mut self, work: &mut Work, id: &ListingId, units: i64) {
+        let (change, now) = (work.stamp.index, work.stamp.now);
+        let edit = Edit { units: -units, withheld: units, found_at: Some(now), ..Edit::default() };
+        self.data.drifts_mut().keep_answered(id, change, edit, now);
+        self.keep_answer(work, id, work.effects.movements.len());
+    }
+
+    /// Brings back the questions that a change has answered, unless a count or a lower number has replaced them.
+    pub(crate) fn reopen_questions(&mut self, work: &mut Work, change: u64) {
+        let all = self.data.drifts.answered.entries().iter();
+        let own =
+            all.filter(|(_, (by, _))| *by == change).map(|(id, (_, edit))| (id.clone(), *edit));
+        for (id, edit) in own.collect::<Vec<_>>() {
+            self.data.drifts_mut().answered.remove(&id);
+            let newer = self.data.settled_edit(&id);
+            let is_replaced = newer.units != 0 && newer.withheld >= edit.withheld
+                || self.data.is_counted_since(&id, edit.found_at.map(|at| at + 1), None);
+            if self.data.listing_at(&id).is_some() && !is_replaced {
+                self.put_edit(work, &id, edit);
+            }
+        }
+    }
+
+    /// Keeps the withheld and missing units of a listing that is removed off sale, until a count.
+    pub(crate) fn hold_for_count(&mut self, work: &mut Work, id: &ListingId) {
+        let listing = self.data.listing_at(id).filter(|_| !self.data.is_on_trial(id.channel()));
+        let Some(listing) = listing.filter(|_| !self.data.shows_on_hand(id.channel())) else {
+            return;
+        };
+        let missing = listing.missing() - listing.discrepancy.unexplained().overwritten();
+        let held = self.data.withheld_of_stock(id);
+        self.put_edit(work, id, Edit::default());
+        let units = held - self.data.withheld_of_stock(id) + missing;
+        let places = self.data.spread_adjustment(id, -units).into_iter();
+        let places: Vec<(String, i64)> = places.map(|(at, units)| (at.into(), -units)).collect();
+        let reason = alloc::format!("missing in {}: off sale until it is counted", id.channel());
+        for (part, each) in self.data.stocked_parts(&id.sku) {
+            for (location, units) in &places {
+                let amount = (each * *units).min(self.data.available_part(&part, location));
+                let hold = NewMovement {
+                    reason: Some(&reason),
+                    ..NewMovement::new(work, MovementKind::Hold, &part, 0, location, "missing")
+                        .of_amount(amount)
+                };
+                if amount > 0 {
+                    self.hold_unfound(work, &hold, work.stamp.now);
+                }
+            }
+        }
     }
 }

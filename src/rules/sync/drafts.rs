@@ -8,11 +8,10 @@ use crate::channel::Channel;
 use crate::channel::connections::Stage;
 use crate::ledger::MovementKind;
 use crate::limits::{LEVEL_MAX, QUANTITY_MAX};
-use crate::listing::{Class, CommittedReading, Edit, Listing, ListingId, PendingChange};
+use crate::listing::{Class, CommittedReading, Listing, ListingId, PendingChange};
 use crate::machine::{Engine, Work};
 use crate::order::{Order, OrderLine, OrderSet};
 use crate::stock::booking::NewMovement;
-use crate::sync::edits::EditMode;
 
 impl Engine {
     /// Applies the committed units of a reading that was requested at log index `intent`. Its quantity is applied next.
@@ -80,16 +79,6 @@ impl Engine {
             false
         });
         waiting
-    }
-
-    /// Keeps former drafts off sale, unless an accepted edit can safely deduct them. Returns the rest of the edit.
-    pub(super) fn hold_transferred(&mut self, id: &ListingId, edit: Edit) -> Edit {
-        let is_accepted = self.data.edit_mode(id.channel()) == EditMode::Accept;
-        if edit.units >= 0 {
-            return edit;
-        }
-        self.change_listing(id, |listing| listing.hold_transferred(edit, is_accepted))
-            .unwrap_or(edit)
     }
 
     /// Adapts the drafts to a movement of an order, before its units become open.

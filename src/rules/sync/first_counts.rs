@@ -13,8 +13,7 @@ use alloc::vec::Vec;
 use crate::ledger::{LevelCount, MovementKind};
 use crate::limits::{CLOCKS_APART_MS, FIRST_COUNT_MAX, FIRST_COUNT_OPEN_MS, LOOKED_AT_ONCE_MAX};
 use crate::links::catalogue::EntrySet;
-use crate::listing::CountNote;
-use crate::listing::{Listing, ListingId};
+use crate::listing::{CountNote, Counted, Listing, ListingId};
 use crate::machine::{Engine, Work};
 use crate::order::OrderSet;
 use crate::stock::Stock;
@@ -289,6 +288,10 @@ impl Engine {
         self.stock_mut(sku).levels.entry(location).is_counted = true;
         let note = CountNote::Given { index: stamp.index, units: self.data.on_hand(sku, location) };
         self.change_listing(id, |listing| listing.discrepancy.set_count_note(Some(note)));
+        let found_at = listing.known_at();
+        let count =
+            Counted { change: stamp.index, units: difference, shown: Some(shown), found_at };
+        self.keep_count(id, count);
         work.shares.full.insert(sku.into());
     }
 

@@ -9,6 +9,7 @@ use crate::allocation::Exposures;
 use crate::listing::{Class, Listing, ListingId, PendingChange};
 use crate::machine::Engine;
 use crate::sync::dues::IndexEntries;
+use crate::sync::explaining::DeferredEdit;
 
 impl Engine {
     /// Changes a listing, if it exists, and updates the derived lists.
@@ -33,7 +34,11 @@ impl Engine {
         let stock = self.data.sku_mut(&id.sku)?;
         let before = IndexEntries::of(&listing);
         let others = stock.velocity.wrapping_sub(listing.velocity.forecast());
+        let surplus = listing.discrepancy.unexplained().surplus().copied();
         let result = change(&mut listing);
+        if surplus.as_ref() != listing.discrepancy.unexplained().surplus() {
+            self.deferred_edits.push(DeferredEdit::Surplus(id.clone()));
+        }
         stock.velocity = others.wrapping_add(listing.velocity.forecast());
         let after = IndexEntries::of(&listing);
         stock.listings.insert(&id.key, &listing);

@@ -7,7 +7,8 @@
 //! | `remarks` | outcomes that qualify another outcome of the same listing |
 //! | `owners` | the node that pushes; pauses, retries, scheduled readings and the end of a poll |
 //! | `polls` | when to poll a channel's orders to explain a difference |
-//! | `drift`, `decisions` | differences that no order explains; a person's decisions on them |
+//! | `explaining` | the movements that explain a difference |
+//! | `drift`, `decisions` | questions about the other differences, and their answers |
 //! | `waiting` | missing units that stay off sale without a time limit |
 //! | `edits` | quantities that somebody changed in a shop's admin |
 //! | `writers` | detects other programs that write quantities |
@@ -27,6 +28,7 @@ pub mod drift;
 mod due_listings;
 pub(crate) mod dues;
 pub mod edits;
+pub(crate) mod explaining;
 pub mod first_counts;
 pub mod held;
 mod listings;

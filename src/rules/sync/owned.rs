@@ -1,6 +1,6 @@
 //! The tables that `sync` owns, and the changes that other areas may make to them.
 //!
-//! The tables hold drifts (differences that wait for a person's decision), checkouts, and the units
+//! The tables hold questions, checkouts, and the units
 //! of unpaid orders.
 
 use alloc::vec::Vec;
@@ -23,7 +23,6 @@ owns! {
 
 impl GuardedData {
     pub(crate) fn expire_drifts(&mut self, now: Millis) {
-        self.drifts_mut().keep_withheld();
         self.drifts_mut().expire(now);
     }
 

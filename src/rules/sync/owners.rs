@@ -3,16 +3,15 @@
 //! A channel's *owner* is the one node that pushes quantities to it, while its lease runs. The
 //! *epoch* is the log index of the owner's claim, and fences off commands from earlier owners. A
 //! *reading* fetches a listing's quantity. Units that it finds gone without an order are *missing*,
-//! and become a *drift* if no order arrives.
+//! and become a *question* if no order arrives.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use super::polls::lists_within_ms;
 use crate::channel::{Lanes, Owner, Paused, Reading};
-use crate::listing::{Class, Edit, Listing, ListingId, PendingChange};
+use crate::listing::{Class, Listing, ListingId, PendingChange, Unexplained};
 use crate::machine::{Engine, Work};
-use crate::sync::edits::EditMode;
 use crate::{Millis, NodeId, Reply, Stamp, limits};
 
 /// Checks for drift pause once a channel has used this part (1/n) of its daily calls, for whatever purpose.
@@ -110,7 +109,7 @@ impl Engine {
         let found = if let Some(name) = sku {
             let places = self.called(channel, &name);
             for id in &places {
-                self.give_up_missing(work, id, true);
+                self.change_listing(id, |listing| listing.end_pause(Millis::MAX));
                 self.resync_listing(work, id, Class::Sale);
             }
             !places.is_empty()
@@ -239,7 +238,7 @@ impl Engine {
         }
         for id in listed {
             if reading.known_by.is_none() {
-                self.give_up_missing(work, &id, false);
+                self.change_listing(&id, |listing| listing.end_pause(Millis::MAX));
             }
             self.resync_listing(work, &id, Class::Adjustment);
         }
@@ -262,22 +261,6 @@ impl Engine {
         }
         let is_known = self.data.listing_at(&named).is_some();
         is_known.then_some(named).into_iter().collect()
-    }
-
-    /// Stops the wait for orders of units that have been missing for a while, because a person asks for a push.
-    /// A push of a whole channel names no listing, so it is no decision on their units.
-    fn give_up_missing(&mut self, work: &mut Work, id: &ListingId, is_named: bool) {
-        let channel = self.data.channels.get(id.channel());
-        let is_decided = channel
-            .is_none_or(|channel| !channel.keeps_missing() || is_named && !channel.lacks_orders);
-        let through = work.stamp.now.saturating_sub(limits::SETTING_KEEP_MS);
-        let overwrites = self.data.edit_mode(id.channel()) == EditMode::Overwrite;
-        let listed = |listing: &mut Listing| {
-            listing.end_pause(Millis::MAX);
-            if overwrites && is_decided { listing.shorten_wait(through) } else { None }
-        };
-        let edit = self.change_listing(id, listed).flatten();
-        self.track_drift(work, id, edit.unwrap_or_default());
     }
 
     /// Has a listing read, and pushed to if it shows a wrong quantity. Returns false if there is no such listing.
@@ -317,7 +300,7 @@ impl Engine {
     }
 
     /// Records that all orders of the poll that started at `began` have arrived. Differences found
-    /// well before the poll can no longer be explained, and become edits or drifts.
+    /// well before the poll can no longer be explained, and become questions.
     pub(crate) fn record_poll_end(&mut self, work: &mut Work, channel: &str, began: Millis) {
         let Some(channel_state) = self.data.channels.get(channel) else { return };
         let through = began.saturating_sub(lists_within_ms(channel_state));
@@ -342,28 +325,24 @@ impl Engine {
             .collect();
         let waiting = self.check_drafts(work, waiting, requested_by, through);
         self.detect_writer(work, channel, &waiting, began);
-        let mut ended: Vec<(ListingId, Edit)> = Vec::new();
-        for id in &waiting {
+        let is_many = self.have_many_changed(channel, &waiting, requested_by);
+        let mut ended: Vec<(ListingId, Unexplained)> = Vec::new();
+        for id in waiting {
             let listed = |listing: &mut Listing| {
-                let hidden = listing
-                    .discrepancy
-                    .unexplained_mut()
-                    .record_poll(requested_by)
-                    .then(Edit::default);
-                listing.end_listed(through).or(hidden)
+                let is_changed = listing.discrepancy.unexplained_mut().record_poll(requested_by);
+                let mut edits =
+                    listing.end_listed(through).or(is_changed.then(Unexplained::default))?;
+                // Only a poll rules out the orders that would explain the same units.
+                listing.explain_by_lost_difference(&mut edits);
+                Some(edits)
             };
-            let edit = self.change_listing(id, listed).flatten();
-            ended.extend(edit.map(|edit| (id.clone(), edit)));
+            let edits = self.change_listing(&id, listed).flatten();
+            ended.extend(edits.map(|edits| (id, edits)));
         }
-        self.explain_lost_differences(&mut ended);
         self.follow_transfers(work, &mut ended);
-        self.mark_many_uncertain(channel, &mut ended, &waiting, requested_by);
-        for (id, edit) in ended {
-            self.track_drift(work, &id, edit);
+        for (id, edits) in ended {
+            self.ask(work, &id, edits, is_many);
             work.touch(&id.sku, None);
-        }
-        for id in &waiting {
-            self.check_balance(work, id, through);
         }
     }
 }

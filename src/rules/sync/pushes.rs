@@ -10,22 +10,20 @@
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use core::cell::Cell;
 
-use super::drift::late_by;
+use types::channel::Capabilities;
+
+use super::explaining::late_by;
+use crate::Reply;
 use crate::channel::Channel;
 use crate::command::origin::Lane;
 use crate::command::reply::{Confirmed, Intended, PushStep};
 use crate::command::{Outcome, Settled};
 use crate::limits;
-use crate::listing::{
-    Class, Edit, InFlight, Listing, ListingId, PendingChange, ReadingTerms, Trace, sku_of,
-};
+use crate::listing::{Class, InFlight, Listing, ListingId, PendingChange, ReadingTerms, sku_of};
 use crate::machine::{Engine, Work};
-use crate::sync::edits::EditMode;
 use crate::sync::owners::shortened;
 use crate::sync::remarks::Remarks;
-use crate::{Millis, Reply};
 
 impl Engine {
     /// Decides the next pushes, with the quantities at this position of the log.
@@ -48,7 +46,8 @@ impl Engine {
         }
         let (shadow, shows_on_hand) =
             (channel_state.definition.shadow, channel_state.definition.shows_on_hand());
-        let sets_atomically = channel_state.definition.capabilities().sets_atomically;
+        let Capabilities { sets_atomically, adds_differences, .. } =
+            channel_state.definition.capabilities();
         let mut intended = Vec::new();
         for name in skus.into_iter().take(limits::INTENT_SKUS_MAX) {
             let Some(allocation) = self.data.allocation(channel, &name) else { continue };
@@ -101,11 +100,10 @@ impl Engine {
                 }
                 Some(from) => {
                     let revision = stamp.index;
-                    let is_relative = self.data.is_relative(&id, &listing, from, quantity);
+                    let is_relative =
+                        adds_differences && self.may_be_relative(&id, &listing, from, quantity);
                     let push = InFlight { quantity, from, revision, stale, fed, is_relative };
-                    self.begin_push(&id, &listing, push, stamp.now);
-                    let overwrites = !sets_atomically && !is_relative;
-                    self.trace(&id, Trace::Pushed { from, quantity, overwrites });
+                    self.begin_push(&id, &listing, push, sets_atomically || is_relative);
                     // Other listings may no longer be raised by the units that this one may sell.
                     work.touch(&id.sku, None);
                     PushStep::Push { quantity, from, revision, is_relative }
@@ -125,12 +123,23 @@ impl Engine {
             && !self.data.is_outdated(listing)
     }
 
-    fn begin_push(&mut self, id: &ListingId, before: &Listing, push: InFlight, now: Millis) {
+    /// Returns true if a push can be sent as a difference, which overwrites no sale.
+    ///
+    /// A lost difference may be added on top of a later push. So the pushes after a lost one are absolute, and so are raises of
+    /// split stock, which must never show too much.
+    fn may_be_relative(&self, id: &ListingId, listing: &Listing, from: i64, quantity: i64) -> bool {
+        from.min(quantity) > 0
+            && listing.range.lost_push_units().is_none()
+            && (quantity < from || !self.data.takes_split_stock(&id.sku))
+    }
+
+    fn begin_push(&mut self, id: &ListingId, before: &Listing, push: InFlight, is_safe: bool) {
+        let now = self.data.now;
         if push.fed && before.range.unanswered().is_some_and(|lost| lost.has_feed()) {
             // The end of this feed will say nothing about the lost one.
             self.change_listing(id, |listing| listing.range.remember_feed());
         }
-        self.change_listing(id, |listing| listing.intend(push, now));
+        self.change_listing(id, |listing| listing.intend(push, is_safe, now));
     }
 
     /// Returns true if a listing must be read before a feed may set it.
@@ -205,26 +214,16 @@ impl Engine {
         let all_leave = channel_state.leaving.is_some();
         let is_shadow_test = channel_state.definition.shadow && before.push.test_push().is_some();
         let doubts_lowering = self.may_hold_lowered_units(channel_state, &listing_id.sku);
-        let is_complete = terms.takes_edits && !self.data.takes_split_stock(&listing_id.sku);
+        let is_complete = terms.is_shop() && !self.data.takes_split_stock(&listing_id.sku);
         let may_skip_reading = self.pushes_after_lag(channel_state, &before);
         // A reading from before the newest request is discarded, and so is its count of sales.
-        let finds_purchases = terms.keeps_missing
+        let finds_purchases = terms.is_shop()
             && channel_state.definition.capabilities().lists_when_paid
             && before.range.requested() <= intent;
-        // Set by `balance`: open sales that had not lowered the quantity, and that hid no manual edit.
-        let unseen = Cell::new(None);
-        // Compares the result with what pushes and orders predict, and updates the evidence of manual edits.
+        // Compares the result with what pushes and orders predict.
         let balance = |listing: &mut Listing, read: i64, pushed: Option<i64>| {
-            if terms.late_by.is_some() && !terms.is_first {
-                let absorbed = listing.balance(&before, pushed, intent, stamp.now);
-                if terms.takes_edits {
-                    // A push that was given up long ago may have been applied now.
-                    let certain =
-                        absorbed.filter(|units| *units == 0 || before.range.late().is_none());
-                    listing.record_read(certain, terms, stamp.now);
-                }
-                let absorbed = absorbed.unwrap_or(0);
-                unseen.set(Some(listing.mark_edits(&before, (read, absorbed), terms, stamp.now)));
+            if terms.is_shop() && !terms.is_first {
+                listing.balance(&before, read, pushed, intent, stamp.now);
             }
             if finds_purchases {
                 listing.record_purchases(&before, remarks.sold, terms, stamp.now);
@@ -243,7 +242,7 @@ impl Engine {
             listing.confirm(push, stamp);
             if is_complete {
                 // A restock that is accounted for must not open again. It would hide an edit of its size.
-                listing.range.close_units((listing.range.open().restocked - restocked).max(0));
+                listing.close_units((listing.range.open().restocked - restocked).max(0));
             }
             balance(listing, push.from, Some(push.quantity - push.from));
             push
@@ -322,21 +321,12 @@ impl Engine {
             _ => None,
         };
         // A test push in shadow mode does not count as a live push of the channel.
-        self.record_settled(work, &listing_id, if is_shadow_test { None } else { confirmed });
-        if let Some(unseen) = unseen.get() {
-            // Classify any new difference, for example as a manual raise that the shop keeps.
-            self.review_reading(work, &listing_id, &before, unseen);
-        }
-    }
-
-    /// Clears the edits that are lost relative pushes. A poll must have ruled out orders, because the units return to sale.
-    pub(super) fn explain_lost_differences(&mut self, ended: &mut [(ListingId, Edit)]) {
-        for (id, edit) in ended {
-            let explain = |listing: &mut Listing| listing.explain_by_lost_difference(*edit);
-            if self.change_listing(id, explain) == Some(true) {
-                *edit = Edit::default();
-            }
-        }
+        self.record_settled(
+            work,
+            &listing_id,
+            if is_shadow_test { None } else { confirmed },
+            &before,
+        );
     }
 
     /// The target of a failed call. It is stored because a very different target justifies a retry.
@@ -374,25 +364,28 @@ impl Engine {
         ReadingTerms {
             timeout_ms: channel.order_timeout_ms(),
             is_first: self.data.is_outdated(listing),
-            keeps_missing: channel.keeps_missing(),
-            detects_hidden_changes: !channel.definition.shows_on_hand(),
-            has_writer: channel.second_writer.is_at_work(self.data.now),
-            takes_edits: channel.definition.edit_mode() != EditMode::Overwrite
-                && !listing.discrepancy.is_uncounted(),
-            sets_atomically: channel.definition.capabilities().sets_atomically,
+            has_writer: channel
+                .second_writer
+                .emptied_at
+                .is_some_and(|at| self.data.now < at + channel.order_timeout_ms()),
             late_by: late_by(channel),
         }
     }
 
-    /// Records a confirmed push, and a proven second writer, on the listing's channel.
-    fn record_settled(&mut self, work: &mut Work, id: &ListingId, confirmed: Option<InFlight>) {
+    /// Reviews a new difference of a listing, and records a confirmed push on its channel.
+    fn record_settled(
+        &mut self,
+        work: &mut Work,
+        id: &ListingId,
+        confirmed: Option<InFlight>,
+        before: &Listing,
+    ) {
         let (now, channel) = (work.stamp.now, id.channel());
-        let overwrite =
-            self.data.listing_at(id).and_then(|listing| listing.discrepancy.overwrite());
-        let Some(channel_state) = self.data.channel_mut(channel) else { return };
-        if overwrite.is_some_and(|last| last.paused_until.is_some() && last.is_proven(now)) {
-            channel_state.second_writer.seen_at = Some(now);
+        if let Some(listing) = self.data.listing_at(id) {
+            self.confirm_writer(channel, &listing);
+            self.review_reading(work, id, &listing, before);
         }
+        let Some(channel_state) = self.data.channel_mut(channel) else { return };
         if let Some(InFlight {
             stale: PendingChange { since, deadline, class }, revision, ..
         }) = confirmed

@@ -11,9 +11,9 @@ use alloc::vec::Vec;
 
 use crate::channel::Channel;
 use crate::limits::{LOOKED_AT_ONCE_MAX, SETTING_KEEP_MS};
-use crate::listing::{Class, Difference, Edit, ListingId, WaitReason};
+use crate::listing::{Class, Listing, ListingId, Unexplained, WaitReason};
 use crate::machine::{Engine, Work};
-use crate::{Millis, Reply};
+use crate::{Data, Millis, Reply};
 
 /// The units of one listing that wait for one reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,29 +83,13 @@ impl Engine {
         }
     }
 
-    /// Drops the differences that repeat another listing's edit. Missing units may be an equal sale
-    /// instead, so they wait for a poll of their own channel.
-    pub(super) fn forget_twins(&mut self, id: &ListingId, is_twin: impl Fn(&Difference) -> bool) {
-        let channel = self.data.channels.get(id.channel());
-        let unrecorded_from = channel
-            .filter(|channel| channel.keeps_missing())
-            .map_or(Millis::MAX, Channel::unrecorded_from);
-        self.change_listing(id, |listing| {
-            let unexplained = listing.discrepancy.unexplained_mut();
-            unexplained.await_poll(|found| is_twin(found) && unrecorded_from <= found.since);
-            unexplained.forget_edits(&is_twin);
-        });
-    }
-
     /// Runs the timers of a listing. Returns the differences that have expired.
     ///
-    /// A doubt delays raises of split stock, and expires only after the poll that it has requested.
-    pub(crate) fn wake_listing(&mut self, id: &ListingId, now: Millis) -> Option<Edit> {
+    /// A doubt delays raises, and expires only after the poll that it has requested.
+    pub(crate) fn wake_listing(&mut self, id: &ListingId, now: Millis) -> Option<Unexplained> {
         let channel = self.data.channels.get(id.channel());
         let keeps_missing = channel.is_some_and(Channel::keeps_missing);
-        let unrecorded_from = channel
-            .filter(|channel| channel.lacks_orders || self.data.takes_split_stock(&id.sku))
-            .map_or(Millis::MAX, Channel::unrecorded_from);
+        let unrecorded_from = channel.map_or(Millis::MAX, Channel::unrecorded_from);
         self.change_listing(id, |listing| {
             // An uncounted listing keeps its quantity anyway.
             let may_be_sold = keeps_missing && !listing.discrepancy.is_uncounted();
@@ -160,11 +144,19 @@ impl Engine {
             let waiting = self.dues.waiting.of(channel).take(LOOKED_AT_ONCE_MAX);
             waiting.map(|(_, name)| ListingId::parse(channel, name)).collect()
         };
+        let off_sale =
+            |listing: Listing| listing.missing() + listing.range.drafts() + listing.range.unpaid();
+        let units_of = |data: &Data, id: &ListingId| data.listing_at(id).map_or(0, off_sale);
+        let before: Vec<i64> = listings.iter().map(|id| units_of(&self.data, id)).collect();
         self.release_lines(work, through, |id| {
             id.channel() == channel && (sku.is_none() || listings.contains(id))
         });
-        for id in &listings {
+        for (id, before) in listings.iter().zip(before) {
             self.change_listing(id, |listing| listing.release_missing(through));
+            let released = before - units_of(&self.data, id);
+            if released > 0 {
+                self.keep_released(work, id, released);
+            }
             self.resync_listing(work, id, Class::Return);
         }
         Reply::Done

@@ -13,7 +13,7 @@ use state::listing::WaitReason::{self, OrdersUnread, PollAwaited, PossibleSale, 
 use state::machine::restore::RestorePlan;
 use state::notices::attention::AttentionEvent;
 use state::order::OrderTraits;
-use state::sync::drift::{Drift, DriftEdits, Drifts};
+use state::sync::drift::{Drift, Drifts, Edit};
 use state::sync::edits::EditMode::{self, Accept, Ask, Overwrite};
 use state::{Millis, State};
 
@@ -356,9 +356,8 @@ fn a_purchase_beside_a_skipped_restock_is_no_edit() {
 #[test]
 fn no_limit_drops_a_drift_that_withholds_units() {
     let (mut drifts, id) = (Drifts::default(), ListingId::parse("a", SKU));
-    let edits = DriftEdits { withheld: 5, ..DriftEdits::default() };
-    drifts.store(&id, Drift { number: 0, units: -5, since: START, edits });
-    drifts.keep_withheld();
+    let edit = Edit { units: -5, withheld: 5, ..Edit::default() };
+    drifts.store(&id, Drift { number: 0, units: -5, since: START, edit });
     for n in 0..=DRIFTS_MAX {
         drifts.put(&ListingId::parse("b", &n.to_string()), 1, START);
     }

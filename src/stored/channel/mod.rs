@@ -23,6 +23,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use formats::Retired;
 use queue::lane::Lane;
 use serde::{Deserialize, Serialize};
 use types::channel::Definition;
@@ -32,9 +33,8 @@ use crate::allocation::Lag;
 use crate::erp::ErpChannel;
 use crate::limits::DAY_MS;
 use crate::listing::Listing;
-use crate::sync::edits::RecentEdits;
 use crate::sync::writers::SecondWriter;
-use crate::{Millis, NodeId, limits};
+use crate::{Millis, NodeId, limits, retired};
 
 /// The owner of a channel: the node that may push to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -133,9 +133,9 @@ pub struct Channel {
     /// Signs of another program that writes its quantities.
     #[serde(with = "formats::since_3")]
     pub second_writer: SecondWriter,
-    /// Its newest edits.
+    #[doc(hidden)]
     #[serde(with = "formats::since_4")]
-    pub edits: RecentEdits,
+    pub retired: Retired<retired::RecentEdits>,
     /// The state that only an ERP has.
     #[serde(with = "formats::since_3")]
     pub erp: ErpChannel,
@@ -151,6 +151,9 @@ pub struct Channel {
     /// The time up to which a complete poll has covered its sales. Polls report it only while units wait.
     #[serde(with = "formats::since_5")]
     pub polled_through: Millis,
+    /// The time of the newest reading that became a count. Later orders need not be compared with any.
+    #[serde(with = "formats::since_6")]
+    pub counted_at: Millis,
 }
 
 /// The places from which a channel sells, such as a warehouse and a shop. In the ledger they are locations.
@@ -229,12 +232,13 @@ impl Channel {
             pushed: None,
             places: Places::default(),
             second_writer: SecondWriter::default(),
-            edits: RecentEdits::default(),
+            retired: Retired::default(),
             erp: ErpChannel::default(),
             closed: None,
             deducts_shipped: false,
             lacks_orders: false,
             polled_through: 0,
+            counted_at: 0,
         }
     }
 

@@ -7,8 +7,8 @@
 //!
 //! 1. **A channel takes its own sales off its quantity.** When an order arrives, its units first explain
 //!    [missing](Listing::missing) ones. The rest are [open](OpenUnits): either the channel took them off after the last
-//!    push, or that push overwrote them. Only a reading can tell, so the listing is read. Times are compared only for edits:
-//!    clocks differ, and an order can be older than the stock that it took. Cancellations, returns, counts and
+//!    push, or that push overwrote them. Only a reading can tell, so the listing is read. An order explains no reading
+//!    from before its time. Cancellations, returns, counts and
 //!    transfers are open units too, with their sign. Units that [may have been sold](UnsureSales) there are counted apart.
 //! 2. **A reading is the truth.** It is expected between `shown` less the open sales and `shown`
 //!    plus the open restocks. With 10 shown and 2 sold, the range is 8 to 10. A reading of 7 finds
@@ -20,8 +20,8 @@
 //!    lost feed may be applied and sell out between two readings, so a split listing that it could raise gets no other raise.
 //!    If the push was [adapted](Listing::adapt_push) to a reading, both quantities are those of the adapted push.
 //! 5. **Unexplained units end.** Once the channel has listed all orders from before the reading,
-//!    the remaining units are an accepted edit, or a [drift](crate::sync::drift) for a person to
-//!    decide on. [Leeway](ListingLeeway) excuses units that late order events may have caused.
+//!    the remaining units become a [question](crate::sync::drift), and missing ones stay off sale.
+//!    [Leeway](ListingLeeway) excuses units that late order events may have caused.
 //!    Without such a list, missing units [keep waiting](WaitReason).
 //! 6. **A restock must not hide a sale.** If a reading lacks restocked units, they are missing
 //!    until the next poll. If an order moves to another channel location, the units that it
@@ -52,17 +52,12 @@ use crate::allocation::SalesVelocity;
 use crate::{Millis, Stamp};
 
 pub use discrepancy::Discrepancy;
-pub use discrepancy::balance::EditBalance;
 pub use discrepancy::count::CountNote;
-pub use discrepancy::crossing::OrderTiming;
-pub use discrepancy::edit::Edit;
-pub use discrepancy::edit::{EditMarks, EditUncertainty};
 pub use discrepancy::evidence::{Evidence, Wait, WaitReason};
 pub use discrepancy::leeway::ListingLeeway;
+pub use discrepancy::note::{Counted, EditNote, Overlap, Written};
 pub use discrepancy::origin::DifferenceOrigin;
 pub use discrepancy::purchase::{SoldCount, UnlistedCause};
-pub use discrepancy::traces::ListingTraces;
-pub use discrepancy::traces::{AcceptedEdit, Trace};
 pub use discrepancy::unexplained::{Difference, Unexplained};
 pub use discrepancy::writer::Overwrite;
 pub use key::{ListingId, ListingKey, sku_of};
@@ -149,7 +144,7 @@ impl Listing {
     }
 
     /// When the listing must be checked even if nothing happens to it: at the end of an unanswered push, of
-    /// unexplained units, of a pause, of an [`EditBalance`], or of a [`TestPush`].
+    /// unexplained units, of a pause, or of a [`TestPush`].
     #[must_use]
     pub fn wakes_at(&self) -> Option<Millis> {
         let unanswered = if self.range.must_read() {
@@ -158,9 +153,8 @@ impl Listing {
             self.range.unanswered().map(|push| push.until)
         };
         let paused = self.discrepancy.overwrite().and_then(|overwrite| overwrite.paused_until);
-        let balance = self.discrepancy.edit_balance().and_then(EditBalance::ends_at);
         let test = self.push.test_push().and_then(|test| test.lowered_until);
-        [unanswered, self.discrepancy.unexplained().ends_at(), paused, balance, test]
+        [unanswered, self.discrepancy.unexplained().ends_at(), paused, test]
             .into_iter()
             .flatten()
             .min()
@@ -175,7 +169,7 @@ impl Listing {
 
     /// Applies what is due by time alone: the reading after an unanswered push, and the end of unexplained units.
     /// Returns the units that no order explained in time.
-    pub fn wake(&mut self, now: Millis) -> Edit {
+    pub fn wake(&mut self, now: Millis) -> Unexplained {
         if self.range.unanswered().is_some_and(|push| push.until <= now) {
             self.range.require_reading();
         }
@@ -188,7 +182,6 @@ impl Listing {
     /// orders that arrive from now on.
     pub fn request(&mut self, stamp: Stamp) {
         self.range.request(stamp);
-        self.retire_balance(stamp.now);
     }
 
     /// Points the listing at an offer of the channel, and ends a removal or a failure. Returns the replaced ids, which are empty if

@@ -2,16 +2,17 @@
 
 use alloc::borrow::Cow;
 
+use formats::Retired;
 use serde::{Deserialize, Serialize, Serializer};
 use types::catalogue::ListingSpec;
 
-use crate::Millis;
 use crate::allocation::SalesVelocity;
 use crate::listing::{
-    CommittedUnits, CountNote, Discrepancy, EditBalance, ExpectedRange, InFlight, LatePushRange,
-    Listing, ListingLeeway, ListingTraces, LostDifference, OpenUnits, Overwrite, PendingChange,
-    PushState, SoldCount, TestPush, Unanswered, Unexplained, UnseenSales, UnsureSales,
+    CommittedUnits, CountNote, Counted, Discrepancy, ExpectedRange, InFlight, LatePushRange,
+    Listing, ListingLeeway, LostDifference, OpenUnits, Overwrite, PendingChange, PushState,
+    SoldCount, TestPush, Unanswered, Unexplained, UnseenSales, UnsureSales, Written,
 };
+use crate::{Millis, retired};
 
 /// A [`Listing`] as snapshots hold it. Only encoders and migrations use this type.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -62,9 +63,7 @@ pub struct ListingRecord<'a> {
     #[serde(with = "formats::since_4")]
     pub leeway: Cow<'a, ListingLeeway>,
     #[serde(with = "formats::since_4")]
-    pub traces: Cow<'a, ListingTraces>,
-    #[serde(with = "formats::since_4")]
-    pub edit_balance: Option<EditBalance>,
+    pub retired: Retired<(retired::Traces, retired::EditBalance)>,
     #[serde(with = "formats::since_4")]
     pub test_push: Option<TestPush>,
     #[serde(with = "formats::since_5")]
@@ -75,6 +74,18 @@ pub struct ListingRecord<'a> {
     pub committed: CommittedUnits,
     #[serde(with = "formats::since_5")]
     pub sold_count: Option<SoldCount>,
+    #[serde(with = "formats::since_6")]
+    pub counted: Option<Counted>,
+    #[serde(with = "formats::since_6")]
+    pub written: Option<Written>,
+    #[serde(with = "formats::since_6")]
+    pub busy_at: Millis,
+    #[serde(with = "formats::since_6")]
+    pub overwrites_until: Millis,
+    #[serde(with = "formats::since_6")]
+    pub is_crossed: bool,
+    #[serde(with = "formats::since_6")]
+    pub is_restock_certain: bool,
 }
 
 impl From<ListingRecord<'_>> for Listing {
@@ -128,13 +139,18 @@ impl Serialize for Listing {
             unsure: range.unsure(),
             count_note: discrepancy.count_note(),
             leeway: Cow::Borrowed(discrepancy.leeway()),
-            traces: Cow::Borrowed(discrepancy.traces()),
-            edit_balance: discrepancy.edit_balance(),
+            retired: Retired::default(),
             test_push: push.test_push(),
             lost_difference: range.lost_difference(),
             unshipped: range.unshipped(),
             committed: range.committed(),
             sold_count: discrepancy.sold_count(),
+            counted: discrepancy.counted,
+            written: discrepancy.written,
+            busy_at: range.busy_at(),
+            overwrites_until: push.overwrites_until(),
+            is_crossed: range.is_crossed(),
+            is_restock_certain: range.is_restock_certain(),
         };
         record.serialize(serializer)
     }

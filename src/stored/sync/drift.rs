@@ -1,158 +1,210 @@
-//! Drifts: differences between a channel and the ledger that no order explained in time.
+//! Questions: differences between a channel and the ledger that no order explained. The API calls them *drifts*.
 //!
-//! A drift waits for a person's decision. It adds up the *edits* (manual changes in the shop) of
-//! one listing. Meanwhile, either a push *sets back* the shop to the ledger's quantity, or the
-//! missing units are *withheld* from all channels, or the shop *keeps* its surplus.
+//! A shop's question holds the number that it showed, and the time. A newer reading replaces it. Until it is answered,
+//! missing units are *withheld* from all channels, and a surplus is set back unless the shop *keeps* it.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use formats::Retired;
 use serde::{Deserialize, Serialize};
 use types::fact::WriteOrigin;
 
 use crate::collections::dedup::Expiring;
-use crate::limits::{CLOCKS_APART_MS, DRIFT_KEEP_MS, DRIFTS_MAX, OVERWRITE_KEEP_MS};
-use crate::listing::{Edit, EditUncertainty, ListingId};
-use crate::{Id, Millis};
+use crate::limits::{DRIFT_KEEP_MS, DRIFTS_MAX, EDIT_FACTOR_MAX, EDIT_UNITS_MAX, LEVEL_MAX};
+use crate::listing::{Difference, DifferenceOrigin, ListingId, Overlap};
+use crate::{Id, Millis, retired};
 
-/// The surplus or missing units of a SKU on a channel.
+/// The question about a listing, or about a level of an ERP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drift {
-    /// Identifies the drift. Each change gives it a new number, so that nobody decides on units that they did not see.
+    /// Identifies the question. New `units` give it a new number, so that nobody answers what they did not see.
     pub number: u64,
-    /// Surplus units; below zero, missing ones.
+    /// Surplus units; below zero, missing ones. They include a surplus that still waits for orders.
     pub units: i64,
-    /// When the drift was recorded. It expires [`DRIFT_KEEP_MS`] later, unless it withholds units.
+    /// When it was recorded. It expires [`DRIFT_KEEP_MS`] later, unless it keeps units off sale.
     pub since: Millis,
-    /// The last edit, and the withheld units.
+    /// The part whose wait for orders is over.
     #[serde(with = "formats::since_4")]
-    pub edits: DriftEdits,
+    pub edit: Edit,
 }
 
-/// The edits behind a drift.
+/// The reason why a person must answer, although the channel accepts edits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AskReason {
+    /// The number is too large for a quantity, as a barcode is.
+    Implausible,
+    /// The listing's quantity implies no single stock level.
+    Partial,
+    /// An ERP, a feed or a marketplace manages the location.
+    Managed,
+    /// Many listings changed at once.
+    Many,
+    /// Another program is evident.
+    Program,
+    /// The same increase was made before.
+    Repeated,
+    /// Orders or pushes were near the edit.
+    Busy,
+    /// The shop logs its writes, and has logged no such write by a person.
+    Unlogged,
+}
+
+/// A number that a shop showed, and its distance from the ledger.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DriftEdits {
-    /// Missing units that stay off sale. `0 <= withheld <= max(0, -units)`.
+pub struct Edit {
+    /// Missing units that stay off sale in all shops. `0 <= withheld <= max(0, -units)`.
     pub withheld: i64,
-    /// The units of the last edit.
-    pub last_units: i64,
-    /// When a reading last found an edit.
+    /// The surplus that readings found; below zero, the missing units.
+    pub units: i64,
+    /// When a reading found the number.
     pub found_at: Option<Millis>,
-    /// The quantity that the shop showed after the last edit.
-    pub typed: Option<i64>,
-    /// The reason why the last edit was not accepted.
-    pub uncertainty: Option<EditUncertainty>,
-    /// The author of the last edit, if the shop reported it.
+    /// The number.
+    pub shown: Option<i64>,
+    #[doc(hidden)]
+    pub retired: Retired<Option<retired::Variant>>,
+    /// The author, if the shop reported one.
     #[serde(with = "formats::since_5")]
     pub origin: Option<WriteOrigin>,
-    /// Surplus units that stay on sale in this listing only. `0 <= kept <= max(0, units)`.
+    /// Units by which only this listing goes on differing: a surplus, or below zero another program's decrease.
     #[serde(with = "formats::since_5")]
     pub kept: i64,
-    /// Further units that the listing does not show, such as its safety stock. They have the sign of the drift.
+    /// Further units by which the stock must change for the listing to show the number, such as its safety stock.
     #[serde(with = "formats::since_5")]
-    pub unshown: i64,
+    pub offset: i64,
+    /// The units by which the listing was lowered for other listings. The number includes those that they withhold.
+    #[serde(with = "formats::since_6")]
+    pub lowered: i64,
+    /// The reason to ask that was found with the edit.
+    #[serde(with = "formats::since_6")]
+    pub reason: Option<AskReason>,
+    /// How far orders and pushes may have affected it.
+    #[serde(with = "formats::since_6")]
+    pub overlap: Overlap,
 }
 
-impl DriftEdits {
-    /// The units by which the shop goes on differing from the ledger, and the unshown units that go with them.
+impl Edit {
+    /// The edit after a later difference of its listing.
+    ///
+    /// Example: the stock is 10. A decrease to 8 stands, so a later one to 7 gives 3 missing units. A surplus of 5 was set
+    /// back, so a later one of 6 gives 6.
     #[must_use]
-    pub const fn standing(self) -> (i64, i64) {
-        let units = self.kept - self.withheld;
-        (units, if units == 0 { 0 } else { self.unshown })
+    pub fn then(self, later: &Difference) -> Self {
+        let (standing, note) = (self.kept - self.withheld, later.note);
+        let units = if note.is_capped && later.units < 0 {
+            standing.min(later.units)
+        } else {
+            (standing + later.units).clamp(-LEVEL_MAX, LEVEL_MAX)
+        };
+        let written = if later.origin == DifferenceOrigin::SecondWriter { later.units } else { 0 };
+        let kept = if units < 0 {
+            (self.kept.min(0) + written).max(units)
+        } else if note.is_kept {
+            units
+        } else {
+            self.kept.clamp(0, units)
+        };
+        let earlier = if standing == 0 { Self::default() } else { self };
+        Self {
+            withheld: (kept - units).max(0),
+            units,
+            found_at: Some(later.since),
+            shown: note.shown,
+            kept,
+            offset: earlier.offset + if written == 0 { note.offset } else { 0 },
+            lowered: note.lowered,
+            overlap: note.overlap.max(earlier.overlap),
+            ..earlier
+        }
+    }
+
+    /// The change of the stock that makes the listing show the number. Older questions withhold `held` units.
+    #[must_use]
+    pub fn adjustment(self, held: i64) -> i64 {
+        if self.units == 0 { 0 } else { self.units + self.offset - self.lowered.min(held) }
+    }
+
+    /// The units that must be off sale for it, including those of older questions, which withhold `held` units.
+    #[must_use]
+    pub fn off_sale(self, held: i64) -> i64 {
+        if self.withheld == 0 {
+            return held;
+        }
+        (self.withheld - self.offset + self.lowered.min(held)).max(held)
+    }
+
+    /// The units by which only its own listing differs from the ledger.
+    #[must_use]
+    pub fn own_units(self) -> i64 {
+        if self.kept > 0 { (self.kept + self.offset).max(0) } else { self.kept }
+    }
+
+    /// Takes units with its own sign off the edit, because a movement explains them. Returns those units.
+    pub fn explain(&mut self, units: i64) -> i64 {
+        let explained = units.clamp(self.units.min(0), self.units.max(0));
+        self.units -= explained;
+        self.kept = if self.kept > 0 {
+            (self.kept - explained).max(0)
+        } else {
+            self.kept.max(self.units.min(0))
+        };
+        self.withheld = (self.withheld + explained.min(0)).max(0);
+        explained
+    }
+
+    /// Returns true if the change exceeds both [`EDIT_UNITS_MAX`] and [`EDIT_FACTOR_MAX`] times the
+    /// previous quantity, as a scanned barcode does.
+    #[must_use]
+    pub fn is_implausible(self) -> bool {
+        let previous = self.shown.map_or(0, |shown| shown - self.units);
+        self.units.abs() > EDIT_UNITS_MAX.max(previous.saturating_mul(EDIT_FACTOR_MAX))
     }
 }
 
-/// A decision on all drifts of a shop.
+/// An answer to the questions of a shop.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShopDecision {
     /// The name of the shop's channel.
     pub channel: String,
-    /// The highest drift number that the person has seen. Later drifts stay undecided.
+    /// The highest number that the person has seen. Later questions stay open.
     pub through: u64,
     /// True if the shop was right.
     pub accept: bool,
+    /// The numbers of the selected questions; `None` for all.
+    pub only: Option<Vec<u64>>,
 }
 
-impl Drift {
-    /// The change of the stock on hand if the drift is accepted.
-    #[must_use]
-    pub const fn adjustment(&self) -> i64 {
-        self.units + self.edits.unshown
-    }
-
-    /// Returns true if a later edit replaces the whole drift instead of adding to it.
-    #[must_use]
-    pub fn is_corrected_by(&self, edit: Edit) -> bool {
-        let set_back = self.units + self.edits.withheld;
-        self.edits.uncertainty == Some(EditUncertainty::Implausible)
-            || edit.marks.typed.is_some_and(|typed| typed == 0 || typed + set_back < 0)
-                && self.was_set_back(edit)
-            || self.is_repeated_by(edit) && self.units == self.edits.last_units
-    }
-
-    /// Returns true if the shop showed the ledger's quantity again before a later edit.
-    const fn was_set_back(&self, edit: Edit) -> bool {
-        self.edits.withheld == 0
-            && self.edits.kept == 0
-            && (self.units > 0 || self.since <= edit.found_at)
-    }
-
-    /// Returns true if somebody made the last edit again, because it was set back.
-    fn is_repeated_by(&self, edit: Edit) -> bool {
-        let DriftEdits { last_units, found_at, typed, .. } = self.edits;
-        let is_soon = found_at.is_some_and(|at| edit.found_at < at + OVERWRITE_KEEP_MS);
-        let is_same =
-            typed.is_some() && typed == edit.marks.typed || is_soon && last_units == edit.size();
-        is_same && self.was_set_back(edit)
-    }
-
-    /// The units of the drift that remain when a later edit is added.
-    ///
-    /// Example: a person changes 10 to 15, a push sets the shop back, and the person types 15
-    /// again. Nothing remains of the first edit, so the drift is 5 and not 10.
-    #[must_use]
-    pub fn retained_beside(&self, edit: Edit) -> i64 {
-        let is_from_0_3 = self.edits.found_at.is_none() && (self.units < 0) == (edit.units < 0);
-        if is_from_0_3 || self.is_corrected_by(edit) {
-            self.edits.kept - self.edits.withheld
-        } else if self.is_repeated_by(edit) {
-            self.units - self.edits.last_units
-        } else {
-            self.units
-        }
-    }
-}
-
-/// Drifts that nobody has decided on.
+/// The open questions.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Drifts {
-    /// At most one drift for each listing, and [`DRIFTS_MAX`] in total, besides those that withhold units.
+    /// At most one for each listing, and [`DRIFTS_MAX`] in total, besides those that keep units off sale.
     pub by_listing: Expiring<ListingId, Drift>,
-    /// The highest drift number assigned so far.
+    /// The highest number assigned so far.
     last: u64,
-    /// True if no limit drops a drift that withholds units. See [`keep_withheld`](Self::keep_withheld).
     #[serde(with = "formats::since_5")]
-    keeps_withheld: bool,
-    /// The SKUs of dropped drifts that withheld or kept units. Empty between two commands.
+    retired: Retired<bool>,
+    /// The last answered edit of each listing, with the id of the change whose undo brings it back.
+    #[serde(with = "formats::since_6")]
+    pub answered: Expiring<ListingId, (u64, Edit)>,
+    /// The SKUs of dropped questions that kept a surplus. Empty between two commands.
     #[serde(skip)]
     pub freed: Vec<Id>,
 }
 
 impl Drifts {
-    /// All drifts, by listing and SKU.
+    /// All questions, by listing and SKU.
     #[must_use]
     pub const fn by_listing(&self) -> &Expiring<ListingId, Drift> {
         &self.by_listing
     }
 
-    /// The highest drift number assigned so far. It rises when a drift is added or its units
-    /// change.
+    /// The highest number assigned so far. It rises when a question is added or its units change.
     #[must_use]
     pub const fn last(&self) -> u64 {
         self.last
     }
 
-    /// The drifts of a channel's listings.
+    /// The questions about a channel's listings.
     pub fn of_shop(&self, channel: &str) -> impl Iterator<Item = (&ListingId, &Drift)> {
         let all = self.by_listing.entries().iter();
         all.filter(move |(ListingId { key, .. }, _)| {
@@ -160,58 +212,53 @@ impl Drifts {
         })
     }
 
-    /// Exempts the drifts that withhold units from the limits of age and number.
-    pub fn keep_withheld(&mut self) {
-        // An empty table keeps its bytes.
-        self.keeps_withheld |= !self.by_listing.entries().is_empty();
+    /// Converts the questions of formats up to 5, whose edits had only the units of their last part.
+    pub fn upgrade(&mut self) {
+        let all = self.by_listing.entries().iter();
+        for id in all.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+            if let Some(drift) = self.by_listing.get_mut(&id) {
+                drift.edit.units = drift.units;
+                drift.units += drift.edit.offset;
+            }
+        }
     }
 
-    /// Drops drifts older than [`DRIFT_KEEP_MS`].
+    /// Drops questions and answers older than [`DRIFT_KEEP_MS`].
     pub fn expire(&mut self, now: Millis) {
         let dropped = self.by_listing.expire(now, |drift| drift.since + DRIFT_KEEP_MS);
         self.keep_or_free(dropped, now + DRIFT_KEEP_MS);
+        self.answered.expire(now, |(_, edit)| edit.found_at.unwrap_or(0) + DRIFT_KEEP_MS);
     }
 
-    /// Puts back the dropped drifts that withhold units, or adds their SKUs to `freed`.
+    /// Puts back the dropped questions that keep units off sale, and notes those that kept a surplus.
     fn keep_or_free(
         &mut self,
         dropped: impl IntoIterator<Item = (ListingId, Drift)>,
         until: Millis,
     ) {
-        let standing = dropped
-            .into_iter()
-            .filter(|(_, drift)| drift.edits.withheld > 0 || drift.edits.kept > 0);
-        for (id, drift) in standing {
-            if self.keeps_withheld && drift.edits.withheld > 0 {
+        for (id, drift) in dropped {
+            if drift.edit.withheld > 0 || drift.edit.kept < 0 {
                 self.by_listing.insert(id, drift, until, usize::MAX);
-            } else {
+            } else if drift.edit.kept > 0 {
                 self.freed.push(id.sku);
             }
         }
     }
 
-    /// Forgets the drift of a listing.
+    /// Forgets the question about a listing.
     pub fn forget(&mut self, id: &ListingId) {
         self.by_listing.remove(id);
     }
 
-    /// Records another difference of an ERP. A difference with the same sign
-    /// replaces the last one. One with the other sign is added, because missing units have reappeared.
-    pub fn record(&mut self, id: &ListingId, units: i64, since: Millis) {
-        let before = self.by_listing.get(id).map_or(0, |drift| drift.units);
-        let units = if (before < 0) == (units < 0) { units } else { before + units };
-        self.put(id, units, since);
-    }
-
-    /// Sets the drift of a listing.
+    /// Sets a question that keeps no units on or off sale.
     pub fn put(&mut self, id: &ListingId, units: i64, since: Millis) {
-        self.store(id, Drift { number: 0, units, since, edits: DriftEdits::default() });
+        self.store(id, Drift { number: 0, units, since, edit: Edit { units, ..Edit::default() } });
     }
 
-    /// Stores a drift under a new number. A drift of 0 units only removes the previous one.
+    /// Stores a question under a new number. One without units only removes the previous one.
     pub fn store(&mut self, id: &ListingId, drift: Drift) {
         self.by_listing.remove(id);
-        if drift.units != 0 {
+        if drift.units != 0 || drift.edit.adjustment(0) != 0 {
             self.last += 1;
             let (drift, until) =
                 (Drift { number: self.last, ..drift }, drift.since + DRIFT_KEEP_MS);
@@ -220,29 +267,9 @@ impl Drifts {
         }
     }
 
-    /// Explains a drift by a sale (below zero), restock or count that was reported late. `happened`
-    /// is the time of that event, if known, accurate to `apart`. Returns the units that explain
-    /// nothing.
-    pub fn explain(
-        &mut self,
-        id: &ListingId,
-        units: i64,
-        happened: Option<Millis>,
-        apart: Millis,
-    ) -> i64 {
-        let Some(mut drift) = self.by_listing.get(id).copied() else { return units };
-        let latest = drift.edits.found_at.map_or(drift.since + CLOCKS_APART_MS, |at| at + apart);
-        if happened.is_some_and(|time| time > latest) || units.signum() != drift.units.signum() {
-            return units;
-        }
-        let explained = units.signum() * units.abs().min(drift.units.abs());
-        if drift.edits.last_units == drift.units {
-            drift.edits.last_units -= explained;
-        }
-        drift.units -= explained;
-        drift.edits.withheld = (drift.edits.withheld + explained.min(0)).max(0);
-        drift.edits.kept = (drift.edits.kept - explained.max(0)).max(0);
-        self.store(id, drift);
-        units - explained
+    /// Keeps an answered edit for the undo of a change.
+    pub fn keep_answered(&mut self, id: &ListingId, change: u64, edit: Edit, now: Millis) {
+        self.answered.remove(id);
+        self.answered.insert(id.clone(), (change, edit), now + DRIFT_KEEP_MS, DRIFTS_MAX);
     }
 }

@@ -14,6 +14,8 @@ pub struct Capabilities {
     pub lists_at_once: bool,
     /// It lists a purchase only once it is paid.
     pub lists_when_paid: bool,
+    /// It may list an order arbitrarily late, so no poll proves that nothing was sold.
+    pub lists_late: bool,
     /// It holds units for unpaid orders, which no reading shows.
     pub holds_unpaid: bool,
     /// It compares and sets a quantity in one step.
@@ -40,9 +42,14 @@ impl Capabilities {
     pub fn of(kind: &str) -> Self {
         let none = Self::default();
         match kind {
-            "amazon" => Self { fulfilled_numbers: &[&[3, 7, 7]], ..none },
+            "amazon" => Self { lists_late: true, fulfilled_numbers: &[&[3, 7, 7]], ..none },
             // Midnight in California, or an hour after it in summer.
-            "ebay" => Self { lists_when_paid: true, quota_day_begins_ms: 8 * HOUR_MS, ..none },
+            "ebay" => Self {
+                lists_when_paid: true,
+                lists_late: true,
+                quota_day_begins_ms: 8 * HOUR_MS,
+                ..none
+            },
             // Odoo has one database too. But another channel may report its shipments minutes later, and its quantity
             // must not be set back meanwhile.
             "odoo" => Self { shows_on_hand: true, ..none },

@@ -73,7 +73,7 @@ impl Definition {
             shadow: false,
             settings: BTreeMap::new(),
             sells_from: Vec::new(),
-            edits: EditMode::Overwrite,
+            edits: EditMode::Ask,
         }
     }
 
@@ -122,15 +122,15 @@ impl Definition {
     }
 }
 
-/// The treatment of a channel's edits.
+/// Who answers the questions about a channel's edits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum EditMode {
-    /// An edit is set back, and listed.
-    #[default]
+    /// The stock is right, where a complete poll proves that nothing was sold. Otherwise a person answers.
     Overwrite,
-    /// The same, but the units of a larger lowering stay off sale until a person decides.
+    /// A person.
+    #[default]
     Ask,
-    /// An edit is recorded as an adjustment. An uncertain one is treated as by `Ask`.
+    /// The shop is right, if a person wrote the number or the listing was quiet. Otherwise a person answers.
     Accept,
 }

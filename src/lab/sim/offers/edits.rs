@@ -8,7 +8,8 @@ use marketplace::season::{SKUS, sku_name};
 use oracle::JudgedItem;
 use state::command::{ApiRequest, MovementRequest, Movements, StockCount};
 use state::ledger::MovementKind;
-use state::listing::{EditUncertainty, ListingId};
+use state::listing::ListingId;
+use state::sync::drift::AskReason;
 use state::{Command, Id};
 use tokio::time::sleep;
 
@@ -70,22 +71,19 @@ fn edit(sim: &Sim, world: &mut World, sku: &str) {
 
 /// Describes the accepted drifts that count towards the limit.
 fn accept_drifts(world: &mut World) -> Vec<String> {
-    let drifts = |world: &World| -> Vec<(u64, Option<EditUncertainty>, Id)> {
+    let drifts = |world: &World| -> Vec<(u64, Option<AskReason>, Id)> {
         let known = world.log.head.state.data().drifts.by_listing().entries().iter();
         let of_edited = known.filter(|(ListingId { key, .. }, _)| {
             KINDS.iter().any(|kind| kind.name == key.channel() && EDITED.contains(&kind.shop))
         });
-        of_edited
-            .map(|(id, drift)| (drift.number, drift.edits.uncertainty, id.sku.clone()))
-            .collect()
+        of_edited.map(|(id, drift)| (drift.number, drift.edit.reason, id.sku.clone())).collect()
     };
     let open = drifts(world);
     for &(drift, ..) in &open {
         world.commit(world.now, codec::encode(&Command::Decide { drift, accept: true }));
     }
     let left = drifts(world);
-    let asked =
-        open.iter().filter(|one| one.1 != Some(EditUncertainty::Busy) && !left.contains(one));
+    let asked = open.iter().filter(|one| one.1 != Some(AskReason::Busy) && !left.contains(one));
     asked.map(|(_, reason, sku)| format!("{sku} ({reason:?})")).collect()
 }
 

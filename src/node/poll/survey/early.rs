@@ -34,7 +34,7 @@ fn have_spread(state: &State, name: &str, after: Millis) -> bool {
     let drifts = state.data().drifts.by_listing().entries().iter();
     let drifts = drifts.filter(|(id, _)| id.channel() == name);
     let mut found: Vec<Millis> =
-        drifts.filter_map(|(_, drift)| drift.edits.found_at).filter(|at| *at > after).collect();
+        drifts.filter_map(|(_, drift)| drift.edit.found_at).filter(|at| *at > after).collect();
     found.sort_unstable();
     let later = found.iter().skip(TOGETHER_MIN - 1);
     found.iter().zip(later).any(|(first, last)| *last <= first + MINUTE_MS)

@@ -1,12 +1,13 @@
-//! Derives the stock level from a quantity that was typed into a shop.
+//! Derives the stock level from a quantity that a shop showed.
 //!
 //! Safety stock stays on top of the typed number: with a safety stock of 2, typing 20 for a
 //! sold-out product adds 22 units. A typed 0 leaves nothing for sale in any shop.
 
+use crate::allocation::Exposures;
 use crate::limits::LEVEL_MAX;
-use crate::listing::{Edit, Listing, ListingId};
-use crate::machine::Engine;
+use crate::listing::{Difference, Listing, ListingId};
 use crate::machine::data::Data;
+use crate::sync::drift::Edit;
 
 /// The lowest level at which a listing shows exactly `quantity`. `shown` must not decrease.
 fn level_showing(quantity: i64, shown: impl Fn(i64) -> i64) -> Option<i64> {
@@ -55,31 +56,61 @@ impl Data {
         let quantity = shown(before).saturating_add(units);
         if quantity <= 0 { Some(0) } else { Some(level_showing(quantity, shown)? - after) }
     }
-}
 
-impl Engine {
-    /// The units that a new edit moves besides its own, because its listing does not show them.
-    pub(super) fn unshown_units(&self, id: &ListingId, edit: Edit) -> i64 {
-        let data = &self.data;
-        let Some(listing) = data.listing_at(id) else { return 0 };
-        // Earlier edits that still wait have moved their own part.
-        let earlier = listing
-            .discrepancy
-            .unexplained()
-            .edits()
-            .filter(|found| found.marks.unshown != 0)
-            .fold(Edit::default(), Edit::and);
-        let (standing, unshown) = data.undecided(&id.key, &id.sku).standing();
-        let units = standing + earlier.size() + edit.size();
-        let moved = unshown + earlier.marks.unshown;
-        let Some(change) = data.safety_stock_change(id, &listing, units) else { return 0 };
-        if edit.size() > 0 || edit.marks.typed != Some(0) {
-            return change - moved;
+    /// Notes how the number of a new difference relates to the stock. `earlier` has the listing's edits before it.
+    pub(super) fn relate_to_stock(
+        &self,
+        id: &ListingId,
+        listing: &Listing,
+        earlier: Edit,
+        found: &mut Difference,
+    ) {
+        let (sku, sources) = (id.sku.as_str(), self.sources_at(id, listing));
+        let Some(shown) = found.note.shown.filter(|_| !self.is_split(sku)) else { return };
+        let standing = earlier.kept - earlier.withheld;
+        let moved = if standing == 0 { 0 } else { earlier.offset };
+        let exposures = &mut Exposures::default();
+        let held = |part: &str, at: &str| self.held_at(part, at, exposures);
+        let free =
+            self.saleable_less(sku, id.channel(), sources, held) + self.withheld_of_stock(id);
+        // The quantity that the ledger and the listing's own edits would have it show.
+        let own = self.shown_at_level(id, listing, (free + standing + moved).max(0));
+        let (target, expected) = (own + listing.held(), shown - found.units);
+        found.note.is_capped = own == self.shown_at_level(id, listing, LEVEL_MAX);
+        found.note.lowered = (target - expected.max(0)).max(0);
+        let units = standing + found.units;
+        let withheld = self.withheld_of_stock(id) - self.withheld(&id.key, sku);
+        if found.units > 0 && shown <= target - withheld && self.is_raise_due(id)
+            || shown == target && self.is_counted_elsewhere(id, shown)
+        {
+            // The ledger has this number already, and its push was still to come.
+            (found.note.offset, found.note.lowered) = (-found.units, 0);
+        } else if shown <= 0 && found.units < 0 && self.kits.components(sku).is_none() {
+            // Other available units stay, because their orders may be on their way.
+            let available = self.available_in(sku, sources).max(0);
+            let unshown = available - self.shown_at_level(id, listing, available);
+            let others = self.same_stock(id).into_iter().filter(|other| other != id);
+            let unpaid: i64 =
+                others.filter_map(|other| Some(self.listing_at(&other)?.range.unpaid())).sum();
+            let left = available + units - found.note.lowered.min(withheld);
+            found.note.offset = -(unshown + unpaid).min(left).max(0) - moved;
+        } else if let Some(change) = self.safety_stock_change(id, listing, units) {
+            // Units that were oversold before the reading are not deducted again.
+            let debt = if units > 0 { (expected.min(0) - free).max(0) } else { 0 };
+            found.note.offset = change + debt - moved;
         }
-        // Other available units stay, because their orders may be on their way.
-        let available = data.available_in(&id.sku, data.sources_at(id, &listing)).max(0);
-        let safety_stock = available - data.shown_at_level(id, &listing, available);
-        let held: i64 = self.siblings(id).iter().map(|(_, other)| other.range.unpaid()).sum();
-        -(safety_stock + held).min(available + units).max(0) - moved
+    }
+
+    /// Returns true if no order is awaited for the stock of a listing, so that only a push keeps it below its target.
+    fn is_raise_due(&self, id: &ListingId) -> bool {
+        let mut others = self.same_stock(id).into_iter().filter_map(|id| self.listing_at(&id));
+        others.all(|other| other.missing() == 0)
+    }
+
+    /// Returns true if the same number in another listing has just become a count.
+    pub(super) fn is_counted_elsewhere(&self, id: &ListingId, shown: i64) -> bool {
+        let others = self.same_stock(id).into_iter().filter(|other| other != id);
+        let mut notes = others.filter_map(|other| self.listing_at(&other));
+        notes.any(|other| other.was_counted_as(shown, self.now))
     }
 }

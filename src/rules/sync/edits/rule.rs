@@ -1,95 +1,129 @@
-//! The rule for an edit that readings found: accept it on a quiet listing, and otherwise ask without reverting it.
+//! The rule of a channel that accepts edits: the shop is right if its listing was quiet and the number is plausible.
 //!
-//! A listing is *quiet* if none of its orders or unanswered pushes overlaps the edit. An estimate
-//! of such an overlap only sizes the question.
+//! Otherwise a person answers, and the shop keeps a surplus meanwhile.
 
 use super::EditMode;
 use crate::Millis;
-use crate::limits::{DRIFT_MIN, SECOND_MS};
-use crate::listing::{Edit, EditUncertainty, Listing, ListingId, Trace};
+use crate::limits::{
+    COUNTED_KEEP_MS, DRIFT_MIN, FALLS_TOGETHER_MIN, MINUTE_MS, UNREPORTED_TOGETHER_MIN,
+};
+use crate::listing::{Difference, Listing, ListingId, Overlap};
 use crate::machine::{Engine, Work};
-
-/// A second deduction of an order is found within this time of the order.
-const DEDUCTED_TWICE_WITHIN_MS: Millis = 5 * SECOND_MS;
-
-/// Returns true if a decrease has the size of a sale, and was found at about its time.
-fn repeats_sale(listing: &Listing, edit: Edit, now: Millis) -> bool {
-    listing.discrepancy.traces().recent(now).any(|(trace, arrived)| {
-        let Trace::Sold { units, at } = trace else { return false };
-        units == -edit.size()
-            && at <= edit.found_at + DEDUCTED_TWICE_WITHIN_MS
-            && edit.found_at <= arrived + DEDUCTED_TWICE_WITHIN_MS
-    })
-}
+use crate::sync::drift::{AskReason, Edit};
 
 impl Engine {
-    /// Records an edit, or lists it for a person.
-    pub(crate) fn evaluate_edit(
-        &mut self,
-        work: &mut Work,
-        id: &ListingId,
-        listing: &Listing,
-        found: Edit,
-    ) {
-        let mode = self.data.edit_mode(id.channel());
-        if mode == EditMode::Overwrite || listing.discrepancy.is_uncounted() {
-            return self.add_edit_to_drift(work, id, found, false);
-        }
-        let found = self.sized_by_balance(id, listing, found);
-        let edit = found.doubted(self.reason_to_ask(id, listing, found));
-        self.check_size(work, id, edit);
-        let is_believed = mode == EditMode::Accept && edit.marks.uncertainty.is_none();
-        if !(is_believed && self.accept_edit(work, id, edit)) {
-            let stands = self.keeps_number(id, listing, edit);
-            self.add_edit_to_drift(work, id, edit, stands);
-        }
-    }
-
-    /// Corrects the size of an edit by the listing's balance, if no push of its channel can overwrite an order.
-    fn sized_by_balance(&self, id: &ListingId, listing: &Listing, mut edit: Edit) -> Edit {
-        let channel = self.data.channels.get(id.channel());
-        if channel.is_some_and(|channel| channel.definition.capabilities().sets_atomically)
-            && !edit.is_exact
-            && let Some(masked) = listing.masked_by_balance()
-            && (edit.units + masked).signum() == edit.units.signum()
-        {
-            edit.marks.masked = masked;
-        }
-        edit
-    }
-
-    /// An exception, or else a sign that the listing was not quiet. Uses up the edit's twins and logged writes.
-    fn reason_to_ask(
-        &mut self,
+    /// The reason why a person must answer. Only a channel that accepts edits needs one.
+    pub(super) fn reason_to_ask(
+        &self,
         id: &ListingId,
         listing: &Listing,
         edit: Edit,
-    ) -> Option<EditUncertainty> {
-        let exception = self.uncertainty_of(id, listing, edit);
-        // If an order has explained the twin, this number is a copy of that sale.
-        let is_copy = !self.merge_twins(id, edit)
-            && edit.marks.has_twin
-            && !self.may_be_chance(id, listing, edit);
-        let is_doubled = repeats_sale(listing, edit, self.data.now);
-        let is_unlogged = self.logs_writes(id.channel()) && !self.match_with_log(id, edit);
-        let is_busy = edit.is_estimated() && self.data.edit_mode(id.channel()) == EditMode::Accept;
-        exception
-            .or(is_copy.then_some(EditUncertainty::Repeated))
-            .or(is_doubled.then_some(EditUncertainty::DeductedTwice))
-            .or(is_unlogged.then_some(EditUncertainty::Unlogged))
-            .or(is_busy.then_some(EditUncertainty::Busy))
+        is_many: bool,
+    ) -> Option<AskReason> {
+        let data = &self.data;
+        if data.edit_mode(id.channel()) != EditMode::Accept {
+            return None;
+        }
+        let is_shipped = edit.units > 0 && self.resells_shipped(id.channel());
+        // An earlier edit that waits for a person stays a part of this one.
+        self.doubt_of(id, listing, edit)
+            .or(is_many.then_some(AskReason::Many))
+            .or(self.is_repeated(listing, edit).then_some(AskReason::Repeated))
+            .or(edit.reason)
+            .or(data.protection(id.channel()).logs_writes().then_some(AskReason::Unlogged))
+            .or((edit.overlap != Overlap::Quiet || is_shipped).then_some(AskReason::Busy))
     }
 
-    /// Returns true if the shop keeps its number during a question: a large decrease, or a plausible typed number.
-    fn keeps_number(&self, id: &ListingId, listing: &Listing, edit: Edit) -> bool {
-        let is_large =
-            edit.size() <= -DRIFT_MIN || edit.marks.typed.is_some_and(|typed| typed <= 0);
-        let is_typed = if edit.size() > 0 {
-            edit.marks.is_carried
+    /// The reason to ask about a number, whoever wrote it.
+    pub(super) fn doubt_of(
+        &self,
+        id: &ListingId,
+        listing: &Listing,
+        edit: Edit,
+    ) -> Option<AskReason> {
+        let data = &self.data;
+        let is_whole = data.sources_at(id, listing).len() == 1
+            && data.safety_stock_change(id, listing, edit.units).is_some();
+        if edit.is_implausible() {
+            Some(AskReason::Implausible)
+        } else if edit.kept < 0 {
+            Some(AskReason::Program)
+        } else if data.is_beside_master(id, edit.units) {
+            Some(AskReason::Managed)
         } else {
-            edit.marks.uncertainty != Some(EditUncertainty::Repeated)
+            (!is_whole).then_some(AskReason::Partial)
+        }
+    }
+
+    /// Returns true if the last count was the same increase. A loop with another program would create stock.
+    fn is_repeated(&self, listing: &Listing, edit: Edit) -> bool {
+        listing.discrepancy.counted.is_some_and(|last| {
+            self.data.now < last.found_at + COUNTED_KEEP_MS
+                && edit.units > 0
+                && last.shown == edit.shown
+        })
+    }
+
+    fn resells_shipped(&self, channel: &str) -> bool {
+        let channel = self.data.channels.get(channel);
+        channel.is_some_and(|channel| channel.definition.capabilities().resells_shipped)
+    }
+
+    /// Returns true if a shop keeps a surplus until it is answered. One that may be sold units is set back.
+    pub(super) fn keeps_surplus(&self, id: &ListingId, listing: &Listing, edit: Edit) -> bool {
+        let may_be_sold = edit.overlap != Overlap::Quiet && edit.units < DRIFT_MIN
+            || listing.range.lost_push_units().is_some()
+            || self.resells_shipped(id.channel());
+        self.data.edit_mode(id.channel()) == EditMode::Accept
+            && edit.units > 0
+            && matches!(self.doubt_of(id, listing, edit), None | Some(AskReason::Partial))
+            && !self.data.takes_split_stock(&id.sku)
+            && !self.is_repeated(listing, edit)
+            && listing.discrepancy.overwrite().is_none_or(|last| last.times == 1)
+            && !may_be_sold
+    }
+
+    /// Returns true for a shop that reports each edit in its admin, but not a restore of its database.
+    fn reports_edits(&self, channel: &str) -> bool {
+        let channel = self.data.channels.get(channel);
+        channel.is_some_and(|channel| channel.definition.capabilities().lists_at_once)
+    }
+
+    /// Has a shop's listings read after an unreported surplus. Only they show whether it is one of many.
+    pub(super) fn seek_restore(&mut self, work: &mut Work, channel: &str) {
+        if self.reports_edits(channel) {
+            self.reconcile(work, channel, MINUTE_MS);
+        }
+    }
+
+    /// Returns true if many listings of a channel were emptied, or changed without a report. A poll has found most orders
+    /// of the differences up to `polled`.
+    pub(crate) fn have_many_changed(
+        &self,
+        channel: &str,
+        waiting: &[ListingId],
+        polled: Millis,
+    ) -> bool {
+        if self.data.edit_mode(channel) != EditMode::Accept {
+            return false;
+        }
+        let count = |is_meant: fn(&Difference) -> bool| {
+            let listings = waiting.iter().filter_map(|id| self.data.listing_at(id));
+            let changed = listings.filter(|listing| {
+                let mut edits = listing.discrepancy.unexplained().edits();
+                !listing.discrepancy.is_uncounted()
+                    && edits.any(|found| found.since <= polled && is_meant(found))
+            });
+            changed.count()
         };
-        (is_large || is_typed && self.may_stand(id, listing, edit))
-            && !self.is_emptied(id.channel(), self.data.now)
+        let unreported_min =
+            if self.reports_edits(channel) { UNREPORTED_TOGETHER_MIN } else { FALLS_TOGETHER_MIN };
+        // The first of them may have become questions at an earlier poll.
+        let is_begun = self.data.drifts.of_shop(channel).any(|(_, drift)| {
+            drift.edit.reason == Some(AskReason::Many) && self.data.now < drift.since + MINUTE_MS
+        });
+        is_begun
+            || count(|found| !found.note.is_reported) >= unreported_min
+            || count(|found| found.note.shown == Some(0)) >= FALLS_TOGETHER_MIN
     }
 }

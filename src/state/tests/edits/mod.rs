@@ -1,5 +1,6 @@
 //! Promise: an edit in a shop's admin counts once, with its true size. Nothing else that changes a shop creates stock.
 
+mod questions;
 mod writes;
 
 use memory_shop::{MemoryShop, OrderChange};
@@ -15,9 +16,8 @@ use state::command::reply::PushStep;
 use state::command::{Command, Fact, Settled};
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, SECOND_MS};
-use state::listing::EditUncertainty;
 use state::sync::checkout::{Cart, CartLine, CheckoutRequest, CheckoutStep, CheckoutVerdict};
-use state::sync::drift::ShopDecision;
+use state::sync::drift::{AskReason, Question, ShopDecision};
 use state::sync::edits::EditMode::{self, Accept, Ask, Overwrite};
 use state::sync::held::UnpaidLine;
 
@@ -155,16 +155,17 @@ impl Shops {
 
     fn decide(&mut self, accept: bool) {
         let through = self.node.state.data().drifts.last();
-        self.node.apply(Command::DecideAll(ShopDecision { channel: "a".into(), through, accept }));
+        let decision = ShopDecision { channel: "a".into(), through, accept, only: None };
+        self.node.apply(Command::DecideAll(decision));
         self.rest();
     }
 
-    /// Rests, and accepts the estimated edits. Any other question stays open.
+    /// Rests, and accepts the edits among orders. Any other question stays open.
     fn rest_and_confirm(&mut self) {
         self.rest();
         let all = self.node.state.data().drifts.by_listing().entries().iter();
         let estimated: Vec<u64> = all
-            .filter(|(_, drift)| drift.edits.uncertainty == Some(EditUncertainty::Busy))
+            .filter(|(_, drift)| drift.edit.reason == Some(AskReason::Busy))
             .map(|(_, drift)| drift.number)
             .collect();
         for drift in estimated {
@@ -204,9 +205,17 @@ impl Shops {
         self.node.state.data().available(&self.sku, "main")
     }
 
-    fn drifts(&self) -> Vec<(i64, Option<EditUncertainty>)> {
-        let all = self.node.state.data().drifts.by_listing().entries().iter();
-        all.map(|(_, drift)| (drift.units, drift.edits.uncertainty)).collect()
+    fn drifts(&self) -> Vec<(i64, Option<AskReason>)> {
+        self.questions().iter().map(|question| (question.adjustment, question.reason)).collect()
+    }
+
+    /// The open questions, oldest first.
+    fn questions(&self) -> Vec<Question> {
+        let data = self.node.state.data();
+        let all = data.drifts.by_listing().entries().iter();
+        let mut all: Vec<_> = all.filter_map(|(id, _)| data.question(id)).collect();
+        all.sort_by_key(|question| question.number);
+        all
     }
 
     fn needs_count(&self) -> bool {
@@ -216,7 +225,7 @@ impl Shops {
 
     /// Asserts that only the first shop shows `typed` until its drifts are rejected.
     #[track_caller]
-    fn assert_kept(&mut self, typed: i64, units: i64, drifts: &[(i64, Option<EditUncertainty>)]) {
+    fn assert_kept(&mut self, typed: i64, units: i64, drifts: &[(i64, Option<AskReason>)]) {
         assert_eq!(
             (self.available(), self.shown(), &self.drifts()[..]),
             (units, [typed, units], drifts)
@@ -228,7 +237,7 @@ impl Shops {
 
     /// Asserts that the ledger and both shops have these units.
     #[track_caller]
-    fn assert(&mut self, units: i64, drifts: &[(i64, Option<EditUncertainty>)]) {
+    fn assert(&mut self, units: i64, drifts: &[(i64, Option<AskReason>)]) {
         assert_eq!(
             (self.available(), self.shown(), &self.drifts()[..]),
             (units, [units; 2], drifts)
@@ -258,7 +267,7 @@ fn an_edit_among_sales_is_asked_about_and_not_reverted() {
         let mut shops = Shops::new(Accept);
         shops.sell(0, 2);
         shops.edit(0, typed);
-        assert_eq!(shops.drifts(), [(typed - 8, Some(EditUncertainty::Busy))]);
+        assert_eq!(shops.drifts(), [(typed - 8, Some(AskReason::Busy))]);
         assert_eq!((shops.available(), shops.shown()), (8, shown));
     }
 }
@@ -297,7 +306,7 @@ fn an_order_without_units_hides_no_edit() {
         shops.deliver(0, vec![order]);
         shops.rest();
         if !is_pending {
-            assert_eq!(shops.drifts(), [(typed - 10, Some(EditUncertainty::Orders))]);
+            assert_eq!(shops.drifts(), [(typed - 10, Some(AskReason::Busy))]);
             shops.decide(true);
         }
         shops.assert(typed, &[]);
@@ -352,7 +361,7 @@ fn a_delivery_during_an_outage_is_not_lost_in_its_sales() {
         shops.poll(0);
         shops.rest_and_confirm();
         if delivered < 8 {
-            shops.assert(2, &[(delivered, Some(EditUncertainty::Orders))]);
+            shops.assert(2, &[(delivered, Some(AskReason::Busy))]);
             shops.decide(true);
         }
         shops.assert(2 + delivered, &[]);
@@ -406,7 +415,7 @@ fn the_same_number_in_two_shops_counts_once() {
 
 #[test]
 fn a_delivery_that_is_typed_and_received_counts_once() {
-    let asked = [(24, Some(EditUncertainty::Received))];
+    let asked = [(24, Some(AskReason::Busy))];
     for steps in ["twr", "rwt", "tr"] {
         let mut shops = Shops::new(Accept);
         for step in steps.chars() {
@@ -455,7 +464,7 @@ fn a_barcode_is_never_on_sale() {
     shops.assert(10, &[]);
     shops.rest();
     shops.decide(true);
-    shops.assert(10, &[(40_123_445, Some(EditUncertainty::Implausible))]);
+    shops.assert(10, &[(40_123_445, Some(AskReason::Implausible))]);
     shops.edit(0, 12);
     shops.assert(12, &[]);
 }
@@ -471,7 +480,7 @@ fn an_echo_of_our_numbers_moves_no_stock() {
             shops.rest();
         }
         shops.edit(0, echo);
-        shops.assert(9, &[(if is_late { 1 } else { -1 }, Some(EditUncertainty::Repeated))]);
+        shops.assert(9, &[(if is_late { 1 } else { -1 }, Some(AskReason::Repeated))]);
     }
 }
 
@@ -480,7 +489,7 @@ fn an_echo_of_our_numbers_moves_no_stock() {
 fn a_breakage_that_equals_a_sale_elsewhere_is_believed_once() {
     for is_sale_read_first in [false, true] {
         let mut shops = Shops::with(Accept, 1, 500);
-        for (stock, drifts) in [(495, vec![]), (491, vec![(-1, Some(EditUncertainty::Repeated))])] {
+        for (stock, drifts) in [(495, vec![]), (491, vec![(-1, Some(AskReason::Repeated))])] {
             for _ in 0..3 {
                 shops.sell(1, 1);
                 shops.poll(1);
@@ -514,7 +523,7 @@ fn successive_copies_on_a_busy_listing_are_questioned() {
     }
     shops.rest();
     let asked: Vec<_> = shops.drifts().into_iter().map(|(_, reason)| reason).collect();
-    assert_eq!((shops.available(), asked), (494, vec![Some(EditUncertainty::Repeated)]));
+    assert_eq!((shops.available(), asked), (494, vec![Some(AskReason::Repeated)]));
 }
 
 // The app writes back a number from before the delivery, which would lose all its units.
@@ -529,7 +538,7 @@ fn an_old_number_of_a_busy_listing_is_an_echo() {
     shops.receive(2);
     shops.sync();
     shops.edit(0, 496);
-    shops.assert(498, &[(-2, Some(EditUncertainty::Repeated))]);
+    shops.assert(498, &[(-2, Some(AskReason::Repeated))]);
 }
 
 #[test]
@@ -543,8 +552,8 @@ fn a_loop_with_another_app_ends() {
         let shown = adding.shown()[1];
         adding.edit(0, shown + 5);
     }
-    fixed.assert_kept(14, 10, &[(4, Some(EditUncertainty::Repeated))]);
-    adding.assert_kept(25, 20, &[(5, Some(EditUncertainty::Repeated))]);
+    fixed.assert_kept(14, 10, &[(4, Some(AskReason::Repeated))]);
+    adding.assert_kept(25, 20, &[(5, Some(AskReason::Repeated))]);
 }
 
 #[test]
@@ -554,7 +563,7 @@ fn an_unreported_import_is_one_decision_and_one_change() {
         shops.each(|shops| shops.overwrite(0, typed));
         shops.node.apply(Command::Reconcile { channel: "a".into(), unknown_for: 0 });
         shops.rest();
-        assert_eq!(shops.drifts(), [(typed - 10, Some(EditUncertainty::Many)); 12]);
+        assert_eq!(shops.drifts(), [(typed - 10, Some(AskReason::Many)); 12]);
         assert_eq!(shops.shown(), [typed.min(10); 2]);
         assert_eq!(shops.node.state.data().channels["a"].second_writer.seen_at, None);
         shops.decide(true);
@@ -569,7 +578,7 @@ fn a_program_that_empties_a_shop_closes_no_other() {
     let mut shops = Shops::with(Accept, 12, 10);
     shops.each(|shops| shops.set(0, 0));
     shops.rest();
-    shops.assert(10, &[(-10, Some(EditUncertainty::Many)); 12]);
+    shops.assert(10, &[(-10, Some(AskReason::Many)); 12]);
 }
 
 // The push of a sale finds the first old quantity, long before the next check of all listings.
@@ -579,7 +588,7 @@ fn a_restored_shop_creates_no_stock() {
     shops.each(|shops| shops.overwrite(0, 17));
     shops.sell(1, 1);
     shops.rest();
-    shops.assert(9, &[(7, Some(EditUncertainty::Many)); 4]);
+    shops.assert(9, &[(7, Some(AskReason::Many)); 4]);
     let mut typed = Shops::with(Accept, 12, 10);
     typed.each(|shops| shops.set(0, 17));
     typed.rest();
@@ -596,7 +605,7 @@ fn a_listing_that_shows_a_part_is_asked_about() {
         shops.node.apply(common::put_policies(vec![policy]));
         shops.rest();
         shops.edit(0, 2);
-        assert_eq!(shops.drifts(), [(-3, Some(EditUncertainty::Partial))]);
+        assert_eq!(shops.drifts(), [(-3, Some(AskReason::Partial))]);
         assert_eq!((shops.available(), shops.shown().iter().sum()), (10, shown));
         shops.node.check().unwrap();
         shops.decide(false);
@@ -676,7 +685,7 @@ fn a_sale_that_is_deducted_twice_is_asked_about() {
             shops.poll(0);
         }
         shops.edit(0, 6);
-        assert_eq!(shops.drifts(), [(-2, Some(EditUncertainty::DeductedTwice))]);
+        assert_eq!(shops.drifts(), [(-2, Some(AskReason::Busy))]);
         assert_eq!((shops.available(), shops.shown()), (8, [6; 2]));
     }
 }
@@ -714,7 +723,7 @@ fn a_location_of_a_feed_is_asked_about() {
         rows: ChangeRows::Levels(vec![row]),
     });
     shops.edit(0, 30);
-    shops.assert_kept(30, 10, &[(20, Some(EditUncertainty::Managed))]);
+    shops.assert_kept(30, 10, &[(20, Some(AskReason::Managed))]);
 }
 
 // The first of the two raises was missing from the listing's balance, so a count was asked for.
@@ -725,7 +734,7 @@ fn a_number_that_is_typed_again_at_once_is_one_edit() {
     shops.sync();
     shops.edit(0, 30);
     shops.rest();
-    shops.assert(10, &[(20, Some(EditUncertainty::Repeated))]);
+    shops.assert(10, &[(20, Some(AskReason::Repeated))]);
     assert!(!shops.needs_count());
 }
 
@@ -1005,7 +1014,7 @@ fn a_lost_difference_explains_only_its_own_units_once() {
         shops.give_up(revision);
         shops.add(if landed == "late" { -3 } else { 0 });
         shops.add(edit);
-        assert_eq!(shops.drifts(), [(edit, Some(EditUncertainty::LatePush))], "{landed}");
+        assert_eq!(shops.drifts(), [(edit, Some(AskReason::Busy))], "{landed}");
     }
 }
 
@@ -1145,7 +1154,7 @@ fn a_copied_sale_after_an_edit_is_questioned() {
         shops.set(0, 468 - other);
         shops.set(1, 468 - other);
         shops.rest();
-        let drift = (own - other - 32, Some(EditUncertainty::Repeated));
+        let drift = (own - other - 32, Some(AskReason::Repeated));
         assert_eq!((shops.available(), shops.drifts()), (493, vec![drift]));
     }
 }

@@ -5,8 +5,8 @@ use proptest::test_runner::{RngAlgorithm, TestRng};
 use state::command::WriteOrigin::{self, App, Import, Order, Person, Stockraft, Unknown};
 use state::command::{Command, Fact, StockWrite};
 use state::limits::{DAY_MS, SECOND_MS};
-use state::listing::EditUncertainty;
 use state::sync::checkout::{CheckoutRequest, CheckoutStep, PluginVersion, ShopStatus};
+use state::sync::drift::AskReason;
 use state::sync::edits::EditMode::{Accept, Ask, Overwrite};
 
 use super::{SHOPS, Shops};
@@ -104,7 +104,7 @@ fn an_import_that_empties_a_shop_closes_no_other() {
     let mut shops = Shops::with(Accept, 12, 10);
     shops.each(|shops| shops.write(0, 0, Import));
     shops.rest();
-    shops.assert(10, &[(-10, Some(EditUncertainty::Many)); 12]);
+    shops.assert(10, &[(-10, Some(AskReason::Many)); 12]);
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn a_drift_names_the_reported_author() {
         shops.rest();
         shops.assert(10, &[(20, None)]);
         let (_, drift) = shops.node.state.data().drifts.of_shop("a").next().unwrap();
-        assert_eq!(drift.edits.origin, Some(origin));
+        assert_eq!(drift.edit.origin, Some(origin));
     }
 }
 
@@ -131,7 +131,7 @@ fn a_single_restored_quantity_raises_no_other_shop() {
         shops.set(0, 27);
         shops.write(0, typed, App);
         shops.rest();
-        shops.assert_kept(typed, 20, &[(typed - 20, Some(EditUncertainty::Unlogged))]);
+        shops.assert_kept(typed, 20, &[(typed - 20, Some(AskReason::Unlogged))]);
     }
 }
 
@@ -142,7 +142,7 @@ fn a_second_write_for_an_order_is_asked_about_however_late_it_is_read() {
     shops.rest();
     shops.write(0, 6, Order);
     shops.edit(0, 6);
-    assert_eq!(shops.drifts(), [(-2, Some(EditUncertainty::Unlogged))]);
+    assert_eq!(shops.drifts(), [(-2, Some(AskReason::Unlogged))]);
     assert_eq!((shops.available(), shops.shown()), (8, [6; 2]));
 }
 
@@ -153,7 +153,7 @@ fn a_logged_increase_hides_no_unlogged_decrease() {
         shops.overwrite(0, unlogged);
         shops.write(0, 15, Person);
         shops.rest();
-        assert_eq!(shops.drifts(), [(unlogged - 10, Some(EditUncertainty::Unlogged))]);
+        assert_eq!(shops.drifts(), [(unlogged - 10, Some(AskReason::Unlogged))]);
         assert_eq!(shops.shown(), [15; 2]);
         shops.decide(true);
         shops.assert(15, &[]);
@@ -183,7 +183,7 @@ fn an_overflow_of_the_log_creates_no_stock() {
         shops
     };
     after_losing(7).assert(15, &[]);
-    after_losing(13).assert_kept(15, 10, &[(5, Some(EditUncertainty::Unlogged))]);
+    after_losing(13).assert_kept(15, 10, &[(5, Some(AskReason::Unlogged))]);
 }
 
 // Edits are as small as sales, so that each can hide the other. Reports overtake each other, and repeat.
@@ -238,7 +238,7 @@ fn an_app_that_restores_a_number_each_night_creates_no_stock() {
         shops.rest();
         shops.node.now += DAY_MS;
     }
-    shops.assert_kept(14, 11, &[(3, Some(EditUncertainty::Repeated))]);
+    shops.assert_kept(14, 11, &[(3, Some(AskReason::Repeated))]);
 }
 
 // Polls go on while the log cannot be read, so its writes can arrive after the decision.
@@ -249,7 +249,7 @@ fn a_late_report_of_an_accepted_drift_counts_once() {
         let write = shops.log_write(0, typed, Person);
         shops.orders[0].clear();
         shops.edit(0, typed);
-        assert_eq!(shops.drifts(), [(typed - 10, Some(EditUncertainty::Unlogged))]);
+        assert_eq!(shops.drifts(), [(typed - 10, Some(AskReason::Unlogged))]);
         shops.decide(true);
         shops.node.now += delay;
         shops.deliver(0, vec![write]);
@@ -280,6 +280,6 @@ fn an_apps_write_among_sales_is_asked_about() {
     shops.sell(0, 2);
     shops.write(0, 28, App);
     shops.rest();
-    assert_eq!(shops.drifts(), [(20, Some(EditUncertainty::Busy))]);
+    assert_eq!(shops.drifts(), [(20, Some(AskReason::Busy))]);
     assert_eq!((shops.available(), shops.shown()), (8, [28, 8]));
 }

@@ -2,7 +2,7 @@
 //!
 //! Units whose deadline passes become *overdue*: they stay off sale, and have no timer.
 
-use crate::listing::{Difference, DifferenceOrigin, Edit, Listing, UnlistedCause};
+use crate::listing::{Difference, DifferenceOrigin, Listing, Unexplained, UnlistedCause};
 use crate::{Amount, Millis};
 
 /// The reason to end a [`Wait`].
@@ -117,44 +117,35 @@ impl Listing {
     }
 
     /// Ends the differences found up to `through`, because the channel has listed all orders up to
-    /// that time. Returns the sum of the possible edits, or `None` if no difference ended.
-    pub fn end_listed(&mut self, through: Millis) -> Option<Edit> {
+    /// that time. Returns the edits among them, or `None` if no difference ended.
+    pub fn end_listed(&mut self, through: Millis) -> Option<Unexplained> {
         let is_cancelled = self.has_cancelled_purchases();
         let evidence = if is_cancelled { Evidence::Order } else { Evidence::Poll };
-        // A failed listing may never get its reading.
-        let awaits_reading = self.awaits_reading();
+        // An order may have shrunk since the last reading, or may hide a part of a surplus.
+        let awaits_reading = self.range.must_read() && self.range.busy_at() >= self.known_at();
         self.discrepancy.unexplained.end(evidence, |found| {
             // Listed orders account for all sales that the channel has counted, so a reported purchase awaits no other order.
             let is_counted = is_cancelled && found.purchase == Some(UnlistedCause::ReportedSale);
+            // A failed listing may never get its reading.
             (found.since <= through || is_counted) && (found.is_overdue() || !awaits_reading)
         })
     }
 
-    /// Ends the ordinary wait of the differences found up to `found_by`, because a person asks for a
-    /// push of this listing. Returns the sum of the possible edits.
-    pub fn shorten_wait(&mut self, found_by: Millis) -> Option<Edit> {
-        let is_cancelled = self.has_cancelled_purchases();
-        self.discrepancy.unexplained.end(Evidence::Decision, |found| {
-            found.since <= found_by
-                && !found.is_overdue()
-                && (is_cancelled || found.purchase.is_none())
-        })
-    }
-
-    /// Keeps the former drafts of an ended decrease off sale if they need a person. Returns the other units.
-    pub fn hold_transferred(&mut self, edit: Edit, is_accepted: bool) -> Edit {
-        let units = self.range.take_departed(-edit.units, is_accepted);
+    /// Takes the former drafts out of `ended` missing units, and keeps them off sale if they need a person.
+    pub fn hold_transferred(&mut self, ended: &mut Unexplained, is_accepted: bool) {
+        let Some(since) = ended.missing_since() else { return };
+        let units = self.range.take_departed(ended.missing(), is_accepted);
         if units > 0 {
+            ended.explain(-units);
             self.discrepancy.clear_overwrite();
             self.discrepancy.unexplained.add(Difference {
                 units: -units,
-                since: edit.found_at,
+                since,
                 until: Millis::MAX,
                 purchase: Some(UnlistedCause::Transfer),
                 ..Difference::default()
             });
         }
-        Edit { units: edit.units + units, ..edit }
     }
 
     /// Returns the missing units and drafts found up to `found_by` to sale, because a person says so.

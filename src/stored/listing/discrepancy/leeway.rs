@@ -5,9 +5,11 @@
 //! fetched from the channel) between two events is matched with the wrong event, and the opposite
 //! difference appears later.
 //!
+//! Without leeway, `alarms` finds questions that no edit has caused.
+//!
 //! Such a difference waits for orders and is corrected like any other, but it does not prove a
-//! manual edit. So the leeway excuses it from becoming a [drift](crate::sync::drift), which a
-//! person must decide on. Example: a leeway of 2 missing units excuses 1 or 2 missing units, and no
+//! manual edit. So the leeway excuses it from becoming a [question](crate::sync::drift).
+//! Example: a leeway of 2 missing units excuses 1 or 2 missing units, and no
 //! part of 3.
 
 use alloc::vec::Vec;
@@ -16,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use types::order::UNKNOWN_UNITS_MAX;
 
 use crate::limits::{LEVEL_MAX, LISTED_WITHIN_MS, UNEXPLAINED_MAX};
-use crate::listing::Listing;
+use crate::listing::{Listing, Overlap, Unexplained};
 use crate::{Millis, Stamp};
 
 /// The differences that a listing may show without anybody having edited it, oldest first.
@@ -49,12 +51,9 @@ impl ListingLeeway {
         }
     }
 
-    /// Returns true if an order of unknown effect may have moved units with this sign. Other leeway only follows from readings.
-    #[must_use]
-    pub fn is_of_order(&self, units: i64) -> bool {
-        self.0
-            .iter()
-            .any(|excused| excused.read_after > 0 && excused.units.signum() == units.signum())
+    /// The most units with this sign that it excuses.
+    pub(crate) fn covered(&self, sign: i64) -> i64 {
+        self.0.iter().map(|excused| (excused.units * sign).max(0)).sum()
     }
 
     /// The most units that orders of unknown effect may have taken off sale.
@@ -63,10 +62,22 @@ impl ListingLeeway {
         of_orders.map(|excused| (-excused.units).max(0)).sum()
     }
 
+    /// Ends the leeway of up to `max` absorbed sales, and returns their number.
+    fn take_absorbed_sales(&mut self, max: i64) -> i64 {
+        let mut taken = 0;
+        for excused in self.0.iter_mut().filter(|excused| excused.read_after == 0) {
+            let units = (-excused.units).clamp(0, max - taken);
+            excused.units += units;
+            taken += units;
+        }
+        self.0.retain(|excused| excused.units != 0);
+        taken
+    }
+
     /// Uses up leeway for a difference. Returns false, and uses none, if there is too little.
     pub(crate) fn take(&mut self, mut units: i64) -> bool {
         let sign = units.signum();
-        if self.0.iter().map(|excused| (excused.units * sign).max(0)).sum::<i64>() < units.abs() {
+        if self.covered(sign) < units.abs() {
             return false;
         }
         for excused in &mut self.0 {
@@ -106,20 +117,19 @@ impl Listing {
         )
     }
 
-    /// Updates the leeway after a reading or a confirmed push that was requested at log index
+    /// Accounts for a reading of `read`, or a confirmed push, that was requested at log index
     /// `intent`. `pushed` is the change that a confirmed push made.
     ///
-    /// Returns the *absorbed* units, which fit the expected range although orders predicted
-    /// otherwise. Example: a listing shows 10, an order of 2 arrives, and a reading still finds 10.
-    /// That reading absorbs 2. Returns `None` if an unanswered push may have moved some of the
-    /// units.
+    /// Units are *absorbed* if they fit the expected range although orders predicted otherwise.
+    /// Example: a listing shows 10, an order of 2 arrives, and a reading still finds 10.
     pub fn balance(
         &mut self,
         before: &Self,
+        read: i64,
         pushed: Option<i64>,
         intent: u64,
         now: Millis,
-    ) -> Option<i64> {
+    ) {
         self.discrepancy.leeway.0.retain(|excused| !excused.is_settled || now < excused.until);
         let quantities = self.explained_quantity().zip(before.explained_quantity());
         let absorbed = quantities.map_or(0, |(new, old)| new - old - pushed.unwrap_or(0));
@@ -130,9 +140,19 @@ impl Listing {
         };
         let is_certain = lost.is_none() && before.range.unanswered().is_none();
         let is_ambiguous = !is_certain && absorbed != 0 && Some(absorbed) != lost;
-        if is_certain {
-            self.record_absorbed(absorbed, now);
-        } else if is_ambiguous {
+        let unseen = self.note_reading(before, read, if is_certain { absorbed } else { 0 }, now);
+        if unseen < 0 {
+            // The restock that the reading lacks may have been made, and be a part of an edit or hide a sale.
+            self.discrepancy.mark_overlap(Overlap::Inexact, 0);
+            let hidden = self.discrepancy.leeway.take_absorbed_sales(-unseen);
+            self.record_absorbed(unseen + hidden, now);
+        } else if !before.range.is_crossed() {
+            // An overwritten sale never lowers the listing, so its leeway would only excuse an edit.
+            self.record_absorbed(unseen, now);
+        }
+        self.range.end_crossing();
+        if is_ambiguous {
+            self.discrepancy.mark_overlap(Overlap::Inexact, 0);
             // No reading tells which of these units the unanswered push moved.
             self.record_absorbed(UNKNOWN_UNITS_MAX, now);
             self.record_absorbed(-UNKNOWN_UNITS_MAX, now);
@@ -150,7 +170,24 @@ impl Listing {
             excused.is_settled =
                 !self.range.must_read() && !self.discrepancy.unexplained.may_drift(excused.units);
         }
-        (!is_ambiguous).then_some(if is_certain { absorbed } else { 0 })
+    }
+
+    /// Drops the `ended` differences that orders may have caused. Leeway that covers only a part makes them inexact.
+    pub fn excuse_ended(&mut self, ended: &mut Unexplained) {
+        for units in [-ended.missing(), ended.drifting() + ended.missing()] {
+            let sign = units.signum();
+            if units != 0 && self.excuse(units) {
+                ended.retain(|found| found.units.signum() != sign);
+            } else if self.discrepancy.leeway.covered(sign) > 0 {
+                ended.edits_mut().for_each(|found| found.note.overlap = Overlap::Inexact);
+            }
+        }
+    }
+
+    /// Returns true if orders may have caused a surplus that still waits.
+    #[must_use]
+    pub fn may_excuse(&self, units: i64) -> bool {
+        units.abs() <= self.discrepancy.leeway.covered(units.signum())
     }
 
     /// Returns true if orders may have caused a difference whose wait has ended. Their leeway is then used up.

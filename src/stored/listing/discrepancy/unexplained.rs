@@ -2,17 +2,17 @@
 //!
 //! A reading (a quantity fetched from the channel) below the expected range finds *missing* units.
 //! One above the range finds a *surplus*. Example: 10 are expected and 7 are read, so 3 are
-//! missing. An order of 2 then explains 2 of them. If no other order arrives, the last unit ends as
-//! an [`Edit`]. The caller records that in the ledger, or as a *drift* for a person to decide on.
+//! missing. An order of 2 then explains 2 of them. If no other order arrives, the last unit is an
+//! *edit*, and becomes a [question](crate::sync::drift).
 
 use alloc::vec::Vec;
 
+use formats::Retired;
 use serde::{Deserialize, Serialize};
 
-use super::crossing::CLOCK_AHEAD_MS;
 use crate::listing::discrepancy::evidence::{Evidence, Wait};
-use crate::listing::{DifferenceOrigin, Edit, EditMarks, EditUncertainty, UnlistedCause};
-use crate::{Millis, limits};
+use crate::listing::{DifferenceOrigin, EditNote, Overlap, UnlistedCause};
+use crate::{Millis, limits, retired};
 
 /// Differences that readings found, oldest first. Each waits for orders to explain it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,12 +29,15 @@ pub struct Difference {
     pub until: Millis,
     /// The likely cause, which decides how the difference ends.
     pub origin: DifferenceOrigin,
-    /// The evidence that is needed if the difference turns out to be an edit.
+    #[doc(hidden)]
     #[serde(with = "formats::since_4")]
-    pub marks: EditMarks,
+    pub retired: Retired<retired::EditMarks>,
     /// Set if the missing units may have an order that no poll lists.
     #[serde(with = "formats::since_5")]
     pub purchase: Option<UnlistedCause>,
+    /// The facts that matter if it turns out to be an edit.
+    #[serde(with = "formats::since_6")]
+    pub note: EditNote,
 }
 
 impl Difference {
@@ -95,24 +98,16 @@ impl Unexplained {
         self.0.iter_mut().filter(|found| found.may_be_drift())
     }
 
-    /// Keeps the missing units of the matching edits off sale until a poll. They become no drift.
-    pub fn await_poll(&mut self, is_meant: impl Fn(&Difference) -> bool) {
-        for found in self.edits_mut() {
-            if found.units < 0 && found.wait_reason().is_none() && is_meant(found) {
-                found.origin = DifferenceOrigin::SkippedRestock;
-            }
-        }
-    }
-
-    /// Drops the possible edits that match `is_meant`, because they are already accounted for.
-    pub fn forget_edits(&mut self, is_meant: impl Fn(&Difference) -> bool) {
-        self.end(Evidence::Superseded, |found| found.may_be_drift() && is_meant(found));
-    }
-
     /// The units that become a drift unless an order explains them: a surplus, or missing ones below zero.
     #[must_use]
     pub fn drifting(&self) -> i64 {
         self.edits().map(|found| found.units).sum()
+    }
+
+    /// The newest of the edits with a surplus.
+    #[must_use]
+    pub fn surplus(&self) -> Option<&Difference> {
+        self.0.iter().rfind(|found| found.units > 0 && found.may_be_drift())
     }
 
     /// Returns true if a difference with the sign of `units` can still become a drift.
@@ -193,22 +188,6 @@ impl Unexplained {
         self.add_missing(units, now, limits::LISTED_WITHIN_MS, DifferenceOrigin::SkippedRestock);
     }
 
-    /// Explains restocked units that readings lacked before `now` by `sold` units, which those readings included.
-    pub fn explain_missed_restock(&mut self, sold: i64, now: Millis) {
-        self.end_wait(Evidence::Order, sold, |found| {
-            found.origin == DifferenceOrigin::SkippedRestock && found.since < now
-        });
-    }
-
-    /// Treats the restocked units that the reading at `now` lacked as gone, because the restock is certain.
-    pub fn confirm_restock(&mut self, now: Millis) {
-        for found in &mut self.0 {
-            if found.origin == DifferenceOrigin::SkippedRestock && found.since == now {
-                found.origin = DifferenceOrigin::Order;
-            }
-        }
-    }
-
     /// Adds units that a push took off sale, and that an unpaid order may hold nevertheless.
     pub fn add_uncertain_lowering(&mut self, units: i64, now: Millis) {
         self.add_missing(units, now, limits::SETTING_KEEP_MS, DifferenceOrigin::UnpaidOrder);
@@ -230,7 +209,8 @@ impl Unexplained {
     fn put(&mut self, found: Difference, since: Millis) {
         let units = if found.units > 0 {
             self.take(Evidence::Restock, found.units, |old| {
-                old.units < 0 && (since <= old.since || old.purchase.is_some())
+                old.units < 0
+                    && (since <= old.since || old.purchase.is_some() || !old.may_be_drift())
             })
         } else {
             found.units
@@ -255,6 +235,12 @@ impl Unexplained {
                 && difference.purchase == found.purchase
         };
         match self.0.iter_mut().rev().find(is_same) {
+            // The older surplus was set back, so the numbers must not add up.
+            Some(older)
+                if is_full && units > 0 && older.note.shown.is_some() && !older.note.is_kept =>
+            {
+                *older = found;
+            }
             Some(difference) if difference.since == now || is_full => {
                 difference.units =
                     (difference.units + units).clamp(-limits::LEVEL_MAX, limits::LEVEL_MAX);
@@ -270,24 +256,19 @@ impl Unexplained {
 
     /// Drops surplus units that were found up to a time, because the listing was overwritten or the ledger was counted
     /// since.
-    pub(crate) fn forget_surplus(&mut self, through: Millis) {
+    pub fn forget_surplus(&mut self, through: Millis) {
         self.0.retain(|found| found.units < 0 || found.since > through);
     }
 
     /// Explains differences by units that a count or a movement removed (below zero) or added. Differences that a late
     /// push may have caused are left. Returns the units that explain nothing.
     pub fn explain(&mut self, units: i64) -> i64 {
-        self.explain_by(Evidence::Movement, 0, None, units)
+        self.explain_by(Evidence::Movement, 0, units)
     }
 
     /// Explains the differences found at `since` or later, and returns the units that explain
-    /// nothing. `since` is 0 if the order may explain any difference. It then prefers the oldest one found after it was `placed`.
-    pub(crate) fn explain_since(
-        &mut self,
-        since: Millis,
-        placed: Option<Millis>,
-        mut units: i64,
-    ) -> i64 {
+    /// nothing. `since` is 0 if the time of the order is unknown.
+    pub(crate) fn explain_since(&mut self, since: Millis, mut units: i64) -> i64 {
         // The order of a purchase may carry the time of its payment.
         for purchase in [UnlistedCause::ReportedSale, UnlistedCause::PossibleSale] {
             if units < 0 {
@@ -295,64 +276,22 @@ impl Unexplained {
                     -self.take(Evidence::Order, -units, |found| found.purchase == Some(purchase));
             }
         }
-        self.explain_by(Evidence::Order, since, placed, units)
+        self.explain_by(Evidence::Order, since, units)
     }
 
-    fn explain_by(
-        &mut self,
-        evidence: Evidence,
-        since: Millis,
-        placed: Option<Millis>,
-        units: i64,
-    ) -> i64 {
+    fn explain_by(&mut self, evidence: Evidence, since: Millis, units: i64) -> i64 {
         let sign = units.signum();
         let is_meant = |found: &Difference| {
             found.units.signum() == sign && found.may_be_drift() && since <= found.since
         };
-        // Equal sales in two shops look like an echo (a number that a program copied). That
-        // uncertainty must not pass to an edit.
-        let is_echo = |found: &Difference| {
-            units < 0
-                && is_meant(found)
-                && (found.marks.has_twin
-                    || found.marks.uncertainty == Some(EditUncertainty::Repeated))
-        };
-        if since > 0 {
-            // If the order takes its units off an older edit, its own difference stands for that part of the edit.
-            let follows_edit = self
-                .0
-                .iter()
-                .find(|difference| is_meant(difference))
-                .is_some_and(|difference| difference.units < units && !is_echo(difference));
-            if let Some(own) = self
-                .0
-                .iter_mut()
-                .find(|difference| follows_edit && difference.units == units && is_echo(difference))
-            {
-                (own.marks.has_twin, own.marks.uncertainty) = (false, None);
-            }
-            // The oldest come first, because a later order can explain only the newer ones.
-            return sign * self.take_oldest(evidence, units.abs(), is_meant);
+        if since == 0 {
+            return sign * self.take(evidence, units.abs(), is_meant);
         }
-        let rest = self.take(evidence, units.abs(), is_echo);
-        // If the order took a newer unit, the wait of its own could end before the newer order is listed.
-        let rest = self.take_oldest(evidence, rest, |found| {
-            is_meant(found) && placed.is_some_and(|at| at <= found.since + CLOCK_AHEAD_MS)
-        });
-        sign * self.take(evidence, rest, is_meant)
-    }
-
-    /// Like [`take`](Self::take), but begins with the oldest difference.
-    fn take_oldest(
-        &mut self,
-        evidence: Evidence,
-        units: i64,
-        is_meant: impl Fn(&Difference) -> bool,
-    ) -> i64 {
+        // The oldest come first, because a later order can explain only the newer ones.
         self.0.reverse();
-        let rest = self.take(evidence, units, is_meant);
+        let rest = self.take(evidence, units.abs(), is_meant);
         self.0.reverse();
-        rest
+        sign * rest
     }
 
     /// Explains missing units that a late push may have caused by sold ones. Returns the units that it explained.
@@ -370,7 +309,7 @@ impl Unexplained {
     /// Explains missing and doubtful units that were found up to `through` by at most `drafts` units. Returns their number.
     pub(crate) fn explain_by_drafts(&mut self, drafts: i64, through: Millis) -> i64 {
         let mut rest = drafts.max(0);
-        // A difference of the same size comes first, so that an edit beside it keeps its marks.
+        // A difference of the same size comes first, so that an edit beside it keeps its note.
         for sizes in [-rest..=-rest, i64::MIN..=-1] {
             let is_meant = |gone: &Difference| sizes.contains(&gone.units) && gone.since <= through;
             let ended = self.end_wait(Evidence::Draft, rest, is_meant);
@@ -398,7 +337,7 @@ impl Unexplained {
                 units -= taken;
                 if evidence == Evidence::Restock {
                     // The listing is no longer empty.
-                    found.marks.unshown = 0;
+                    found.note.offset = 0;
                 }
                 ended.push(part);
             }
@@ -425,7 +364,7 @@ impl Unexplained {
             if found.purchase.is_some() || may_be_sold(found) {
                 found.until = Millis::MAX;
                 // The listed orders may be incomplete after an outage, so no edit is accepted unasked.
-                found.marks.uncertainty.get_or_insert(EditUncertainty::Orders);
+                found.note.overlap = found.note.overlap.max(Overlap::Busy);
                 if found.origin == DifferenceOrigin::SecondWriter {
                     // No poll has confirmed the suspicion.
                     found.origin = DifferenceOrigin::Order;
@@ -443,22 +382,29 @@ impl Unexplained {
         self.end(Evidence::Poll, |found| is_meant(found) && found.since <= by).is_some()
     }
 
-    /// Ends the differences whose deadline has passed. Returns the sum of the possible edits,
-    /// marked as uncertain because no poll has ruled out an order.
-    pub(crate) fn expire(&mut self, now: Millis) -> Edit {
-        self.end(Evidence::Expiry, |found| found.until <= now)
-            .unwrap_or_default()
-            .doubted(Some(EditUncertainty::Orders))
+    /// Ends the differences whose deadline has passed, and returns the edits among them.
+    pub(crate) fn expire(&mut self, now: Millis) -> Self {
+        let mut ended = self.end(Evidence::Expiry, |found| found.until <= now).unwrap_or_default();
+        for found in &mut ended.0 {
+            // No poll has ruled out an order.
+            found.note.overlap = found.note.overlap.max(Overlap::Busy);
+        }
+        ended
     }
 
-    /// Ends whole differences. Returns the sum of the possible edits, or `None` if none ended.
+    /// Ends whole differences. Returns the edits among them, or `None` if none ended.
     pub(crate) fn end(
         &mut self,
         evidence: Evidence,
         is_over: impl Fn(&Difference) -> bool,
-    ) -> Option<Edit> {
+    ) -> Option<Self> {
         let ended = self.end_wait(evidence, i64::MAX, is_over);
         let edits = ended.iter().rev().filter(|found| found.may_be_drift());
-        (!ended.is_empty()).then_some(edits.fold(Edit::default(), Edit::and))
+        (!ended.is_empty()).then(|| Self(edits.copied().collect()))
+    }
+
+    /// Keeps the matching differences of a list that has ended.
+    pub fn retain(&mut self, is_kept: impl Fn(&Difference) -> bool) {
+        self.0.retain(is_kept);
     }
 }

@@ -1,9 +1,9 @@
 //! Detects a second program that writes a listing's quantity: the same wrong number returns after
 //! each correction.
 //!
-//! Example: the target is 10, and an app keeps writing 4. The first time, the 6 missing units count
-//! as sold. The second time, they no longer lower other listings. From the third time on,
-//! corrections pause, and the pause doubles each time up to a limit.
+//! Example: the target is 10, and an app writes 4 whenever the listing is raised. From the third time on, the missing units
+//! no longer lower other listings. If the app writes 40 instead, corrections pause from then on, and the pause doubles each
+//! time up to a limit.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,11 +11,8 @@ use crate::Millis;
 use crate::limits::{OVERWRITE_KEEP_MS, OVERWRITE_PAUSE_MAX_MS, OVERWRITE_PAUSE_MIN_MS};
 use crate::listing::{Listing, ReadingTerms};
 
-/// Times that a number must appear until its missing units no longer count as sales.
-const TIMES_BLAMED: u32 = 2;
-
-/// Times that a number must appear until corrections pause.
-const TIMES_PAUSED: u32 = 3;
+/// Times that a number must appear until another program is blamed, and corrections pause.
+const TIMES_BLAMED: u32 = 3;
 
 /// A quantity that readings found and that no order explained.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,7 +34,7 @@ impl Overwrite {
     /// Returns true if the number came back too often, and for too long, to be the work of late orders.
     #[must_use]
     pub const fn is_proven(self, now: Millis) -> bool {
-        self.times >= TIMES_PAUSED && self.doubted_until <= now
+        self.times >= TIMES_BLAMED && self.doubted_until <= now
     }
 }
 
@@ -61,7 +58,7 @@ impl Listing {
         let first_uncertainty = terms.late_by.map_or(0, |late_by| now + late_by);
         let doubted_until = last.map_or(first_uncertainty, |last| last.doubted_until);
         let times = last.map_or(1, |last| last.times.saturating_add(1));
-        let paused_until = times.checked_sub(TIMES_PAUSED).map(|pauses| {
+        let paused_until = times.checked_sub(TIMES_BLAMED).map(|pauses| {
             let pause = OVERWRITE_PAUSE_MIN_MS.saturating_mul(2_u64.saturating_pow(pauses));
             now + pause.min(OVERWRITE_PAUSE_MAX_MS)
         });

@@ -27,7 +27,7 @@ impl Listing {
     pub fn fail(&mut self, reason: String, all_leave: bool, now: Millis) {
         if self.push.in_flight().is_none() && (self.removing || all_leave) {
             self.range.record_deletion();
-            self.discrepancy.clear_differences();
+            self.discrepancy.restart(false);
             return;
         }
         (self.push.phase, self.push.stale) = (PushPhase::Failed(reason), None);

@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use types::movement::Class;
 
 use crate::listing::{Listing, ListingRecord, PendingChange, ReadingTerms, TestPush};
-use crate::{Millis, Stamp};
+use crate::{Millis, Stamp, limits};
 
 /// The pushes of one listing.
 ///
@@ -43,6 +43,7 @@ pub struct PushState {
     failures: u32,
     must_push: bool,
     test_push: Option<TestPush>,
+    overwrites_until: Millis,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -90,6 +91,7 @@ impl PushState {
             failures: record.failures,
             must_push: record.must_push,
             test_push: record.test_push,
+            overwrites_until: record.overwrites_until,
         }
     }
 
@@ -161,6 +163,12 @@ impl PushState {
         self.test_push
     }
 
+    /// The end of the last push that could overwrite an order between its reading and its write; 0 without any.
+    #[must_use]
+    pub const fn overwrites_until(&self) -> Millis {
+        self.overwrites_until
+    }
+
     /// Sets the change that waits for a push or a reading; `None` if the channel is up to date.
     pub const fn schedule(&mut self, change: Option<PendingChange>) {
         self.stale = change;
@@ -204,8 +212,11 @@ impl Listing {
         }
     }
 
-    /// Puts a push in flight, before the owner sends it.
-    pub fn intend(&mut self, push: InFlight, now: Millis) {
+    /// Puts a push in flight, before the owner sends it. One that `is_safe` cannot overwrite an order.
+    pub fn intend(&mut self, push: InFlight, is_safe: bool, now: Millis) {
+        if !is_safe {
+            self.push.overwrites_until = now + limits::SETTING_KEEP_MS;
+        }
         self.request(Stamp { index: push.revision, now });
         self.push.phase = PushPhase::InFlight(push);
         (self.push.stale, self.push.shadow) = (None, None);
@@ -246,7 +257,8 @@ impl Listing {
 
     /// Records that the channel applied the push and shows its quantity.
     pub fn confirm(&mut self, push: InFlight, stamp: Stamp) {
-        self.range.confirm(push.quantity, stamp.now);
+        self.range.confirm(push, stamp.now);
+        self.push.overwrites_until = self.push.overwrites_until.min(stamp.now);
         if push.fed {
             // The urgent lane may have read the listing before the feed set it, so that reading
             // must not count.

@@ -22,8 +22,8 @@ pub(super) mod unseen;
 pub(super) mod unsure;
 
 use crate::listing::{
-    CommittedUnits, CountNote, LatePushRange, Listing, ListingRecord, LostDifference, OpenUnits,
-    Unanswered, UnseenSales, UnsureSales,
+    CommittedUnits, CountNote, InFlight, LatePushRange, Listing, ListingRecord, LostDifference,
+    OpenUnits, Unanswered, UnseenSales, UnsureSales,
 };
 use crate::{Millis, Stamp, limits};
 
@@ -56,6 +56,9 @@ pub struct ExpectedRange {
     unseen: UnseenSales,
     unsure: UnsureSales,
     committed: CommittedUnits,
+    busy_at: Millis,
+    is_crossed: bool,
+    is_restock_certain: bool,
 }
 
 impl ExpectedRange {
@@ -78,6 +81,9 @@ impl ExpectedRange {
             unseen: record.unseen,
             unsure: record.unsure,
             committed: record.committed,
+            busy_at: record.busy_at,
+            is_crossed: record.is_crossed,
+            is_restock_certain: record.is_restock_certain,
         }
     }
 
@@ -173,6 +179,35 @@ impl ExpectedRange {
         self.unsure
     }
 
+    /// When the last of its orders arrived, or a push last lowered it.
+    #[must_use]
+    pub const fn busy_at(&self) -> Millis {
+        self.busy_at
+    }
+
+    /// Returns true if a push may have overwritten some of the open units.
+    #[must_use]
+    pub const fn is_crossed(&self) -> bool {
+        self.is_crossed
+    }
+
+    /// Returns true if the channel is known to have made the open restocks.
+    #[must_use]
+    pub const fn is_restock_certain(&self) -> bool {
+        self.is_restock_certain
+    }
+
+    /// Notes that the channel has made the restock that is recorded next. If a reading lacks it, that is an edit.
+    pub const fn confirm_restock(&mut self) {
+        self.is_restock_certain = true;
+    }
+
+    /// Forgets what was known about open units that a reading has closed.
+    pub(super) const fn end_crossing(&mut self) {
+        self.is_crossed &= !self.open.is_empty();
+        self.is_restock_certain &= self.open.restocked > 0;
+    }
+
     /// Has the listing read before it is trusted again.
     pub const fn require_reading(&mut self) {
         self.must_read = true;
@@ -195,15 +230,6 @@ impl ExpectedRange {
         self.unshipped = units.clamp(0, limits::QUANTITY_MAX);
     }
 
-    /// Closes open sales (below zero) or restocks, because `shown` is known to include them.
-    pub const fn close_units(&mut self, units: i64) {
-        if units < 0 {
-            self.open.sold += units;
-        } else {
-            self.open.restocked -= units;
-        }
-    }
-
     /// Records that the listing is about to be read or set. The response may or may not include
     /// orders that arrive from now on.
     pub(super) fn request(&mut self, stamp: Stamp) {
@@ -215,8 +241,11 @@ impl ExpectedRange {
     }
 
     /// Records that the channel applied a push. Only the orders that arrived since its request stay open.
-    pub(super) fn confirm(&mut self, quantity: i64, now: Millis) {
-        self.shown = Some(quantity);
+    pub(super) fn confirm(&mut self, push: InFlight, now: Millis) {
+        if push.quantity < push.from {
+            self.busy_at = now;
+        }
+        self.shown = Some(push.quantity);
         self.open = self.since_request;
         self.unsure.read(0, 0);
         self.must_read = !self.open.is_empty() || self.unsure.open() > 0;
@@ -233,6 +262,13 @@ impl ExpectedRange {
 }
 
 impl Listing {
+    /// Closes open sales (below zero) or restocks, because `shown` is known to include them.
+    pub fn close_units(&mut self, units: i64) {
+        let open = &mut self.range.open;
+        open.sold -= (-units).clamp(0, open.sold);
+        open.restocked -= units.clamp(0, open.restocked);
+    }
+
     /// The quantity that the listing shows if the channel has counted all open units. `None` if
     /// there are no open units, or if anything else is uncertain.
     #[must_use]

@@ -7,7 +7,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::limits::SETTING_KEEP_MS;
+use crate::limits::CLOCK_AHEAD_MS;
 use crate::listing::{LatePushRange, Listing, Unanswered};
 use crate::{Millis, Stamp, limits};
 
@@ -39,26 +39,23 @@ impl OpenUnits {
 
 /// The properties of a channel and a listing that decide how a reading is evaluated.
 #[derive(Clone, Copy, Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "the terms are independent")]
 pub struct ReadingTerms {
     /// How long unexplained units may wait for an order.
     pub timeout_ms: Millis,
     /// True if the reading is a new baseline, because the listing's state comes from a backup.
     pub is_first: bool,
-    /// True if missing units end only by evidence, and so outlast a restore.
-    pub keeps_missing: bool,
-    /// True if readings are checked for sales that a restock hides, and for a second program that
-    /// writes.
-    pub detects_hidden_changes: bool,
-    /// True if a second writer has just lowered many listings of the channel.
+    /// True if another program has just emptied many listings of the channel.
     pub has_writer: bool,
-    /// True if manual changes in the shop count: the channel does not overwrite edits, and the SKU
-    /// is counted.
-    pub takes_edits: bool,
-    /// True if no push can overwrite an order.
-    pub sets_atomically: bool,
     /// The longest time by which the channel's orders and readings may be apart. `None` for an ERP.
     pub late_by: Option<Millis>,
+}
+
+impl ReadingTerms {
+    /// Returns false for an ERP, which reports each movement, and from which nobody buys.
+    #[must_use]
+    pub const fn is_shop(self) -> bool {
+        self.late_by.is_some()
+    }
 }
 
 /// Returns true if known orders and pushes explain the total quantity that some listings have on sale.
@@ -84,24 +81,18 @@ impl Listing {
         !self.range.must_read && self.push.in_flight().is_none() && self.push.error().is_none()
     }
 
-    /// Records units that the channel itself sold (below zero) or put back on sale. They first explain differences that
-    /// readings have found since `read_since`. `placed` is the time of a sale. Returns the units that explain nothing.
-    pub fn moved(
-        &mut self,
-        units: i64,
-        read_since: Millis,
-        placed: Option<Millis>,
-        now: Millis,
-    ) -> i64 {
-        // If units have been missing for long, this order is probably not the one that took them. Then the channel took
-        // the units of this order off after the last push, so the listing is read.
-        let is_late = self
-            .discrepancy
-            .unexplained()
-            .missing_since()
-            .is_some_and(|at| at + SETTING_KEEP_MS <= now);
+    /// Records units that the channel itself sold (below zero) or put back on sale, at the time `at` of its clock. They first
+    /// explain differences that readings have found since. Returns the units that explain nothing.
+    pub fn moved(&mut self, units: i64, at: Option<Millis>, now: Millis) -> i64 {
+        let (since, is_crossed) = self.record_order(units, at, now);
         self.count_ordered(-units);
-        let mut rest = self.discrepancy.unexplained_mut().explain_since(read_since, placed, units);
+        let mut rest = self.discrepancy.unexplained_mut().explain_since(since, units);
+        if units > 0 {
+            // A reading has shown a part of the restock.
+            self.range.is_restock_certain |= rest != units && rest > 0;
+            self.range.is_restock_certain &= !is_crossed;
+        }
+        self.range.is_crossed |= is_crossed && rest != 0;
         rest -= self.reopen_purchases(rest, now);
         self.move_test(rest);
         if rest != units {
@@ -112,8 +103,24 @@ impl Listing {
         rest += self.sold_instead_of_late_push((-rest).max(0), now);
         self.range.since_request.add(units);
         self.range.open.add(rest);
-        self.range.must_read |= rest != 0 || is_late && units < 0;
+        self.range.must_read |= rest != 0;
         rest
+    }
+
+    /// Notes the time of an order. Returns the time of the oldest reading that it may explain, and whether a push may have
+    /// overwritten it. Such an order is in no later reading, so it must not explain an older edit.
+    pub(super) fn record_order(
+        &mut self,
+        units: i64,
+        at: Option<Millis>,
+        now: Millis,
+    ) -> (Millis, bool) {
+        let at = at.filter(|at| *at <= now + CLOCK_AHEAD_MS);
+        let is_crossed = at.unwrap_or(now) <= self.push.overwrites_until() + CLOCK_AHEAD_MS;
+        self.range.busy_at = now;
+        self.note_order(units, at.unwrap_or(0), is_crossed);
+        let margin = if is_crossed { 0 } else { CLOCK_AHEAD_MS };
+        (at.map_or(0, |at| at.saturating_sub(margin)), is_crossed)
     }
 
     /// Explains missing units by an order, although a late push may have taken them off sale. Otherwise a sale would come
@@ -154,7 +161,7 @@ impl Listing {
             // The state comes from a backup, so this reading is a new baseline and is compared with nothing.
             (self.range.shown, self.range.unanswered, self.range.late) = (None, None, None);
             self.discrepancy.clear_overwrite();
-            self.discrepancy.restart(terms.keeps_missing);
+            self.discrepancy.restart(terms.is_shop());
             self.push.end_test();
         }
         let (was_open, mut seen) = (self.range.open.sold, 0);
@@ -164,7 +171,7 @@ impl Listing {
             self.range.open = self.range.since_request;
             self.range.unsure.read(0, 0);
         }
-        if terms.detects_hidden_changes {
+        if terms.is_shop() {
             // Remember the sales that close without being found gone. They may belong to another channel location.
             self.range.unseen.close(was_open - seen, self.range.open.sold, now);
         }
@@ -196,14 +203,14 @@ impl Listing {
         });
         let top = if push.is_read { shown } else { shown.max(push.max) };
         // The push counted on the open restocks, which the channel may never have made.
-        let bottom = if terms.late_by.is_some() { push.min.min(shown) } else { push.min };
+        let bottom = if terms.is_shop() { push.min.min(shown) } else { push.min };
         // A fall of up to `lost` units may come from the lost push or from sales, so no order has to explain it.
         let lost = (top - bottom).max(0);
         self.discrepancy.unexplained_mut().add_uncertain(lost.min(top - quantity), now);
         let min = top - self.range.open.sold - lost;
         let seen = (top - lost - quantity).clamp(0, self.range.open.sold);
         // The channel may have put units back on top of the pushed quantity.
-        let after_push = if terms.late_by.is_some() { self.range.open.restocked } else { 0 };
+        let after_push = if terms.is_shop() { self.range.open.restocked } else { 0 };
         let max = (shown + self.range.open.restocked).max(push.max + after_push);
         let without_unsure = min - self.range.unsure.open();
         // Sales that may not have lowered this listing can explain a further fall below `min`.
@@ -213,12 +220,17 @@ impl Listing {
         let found = quantity - quantity.clamp(min - unsure, max);
 
         self.record_difference(found, quantity, terms, now);
-        if terms.detects_hidden_changes {
+        if terms.is_shop() {
             // Restocks that arrived after the request may have happened after the reading.
             let restocked = self.range.open.restocked - since.restocked;
             let missed = restocked - (quantity - without_unsure).max(0);
             self.move_test(-missed.max(0));
-            self.discrepancy.unexplained_mut().miss_restock(missed, now);
+            // A restock below 0 may not show in a reading.
+            if self.range.is_restock_certain && missed > 0 && shown > self.range.open.sold {
+                self.discrepancy.unexplained_mut().find(-missed, now, terms.timeout_ms);
+            } else {
+                self.discrepancy.unexplained_mut().miss_restock(missed, now);
+            }
         }
         // Only orders that arrived after the request stay open, as far as the reading may still lack them.
         self.range.open = OpenUnits {
@@ -243,6 +255,9 @@ impl Listing {
             return true;
         }
         self.range.reported = Some((quantity, version));
+        for found in self.discrepancy.unexplained_mut().edits_mut() {
+            found.note.is_reported |= found.note.shown == Some(quantity);
+        }
         if self.retry_refused() {
             return false;
         }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Millis;
 use crate::limits::{LATE_SETTING_KEEP_MS, LEVEL_MAX};
-use crate::listing::{Edit, InFlight, Listing};
+use crate::listing::{InFlight, Listing, Unexplained};
 
 /// A relative push whose outcome is unknown. A listing has at most one, because the pushes after it are absolute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,13 +32,15 @@ impl LostDifference {
         self.outstanding = self.outstanding.saturating_sub(units).clamp(-LEVEL_MAX, LEVEL_MAX);
     }
 
-    fn explains(self, edit: Edit) -> bool {
+    fn explains(self, ended: &Unexplained) -> bool {
+        let Some(last) = ended.found().last() else { return false };
+        let units = ended.drifting();
         let outstanding = self.outstanding.clamp(self.units.min(0), self.units.max(0));
         // A negative quantity reads as 0.
-        let is_cut_off = edit.marks.typed == Some(0) && (outstanding..0).contains(&edit.units);
+        let is_cut_off = last.note.shown == Some(0) && (outstanding..0).contains(&units);
         outstanding != 0
-            && (self.lost_at..self.lost_at + LATE_SETTING_KEEP_MS).contains(&edit.found_at)
-            && (edit.units == outstanding || edit.size() == self.units || is_cut_off)
+            && (self.lost_at..self.lost_at + LATE_SETTING_KEEP_MS).contains(&last.since)
+            && (units == outstanding || units == self.units || is_cut_off)
     }
 }
 
@@ -54,12 +56,11 @@ impl Listing {
         }
     }
 
-    /// Returns true if a lost relative push caused these units, which no order explained. A push explains units only once.
-    pub fn explain_by_lost_difference(&mut self, edit: Edit) -> bool {
-        let is_explained = self.range.lost_difference.take_if(|lost| lost.explains(edit)).is_some();
-        if is_explained {
+    /// Drops the `ended` differences if a lost relative push caused them. A push explains units only once.
+    pub fn explain_by_lost_difference(&mut self, ended: &mut Unexplained) {
+        if self.range.lost_difference.take_if(|lost| lost.explains(ended)).is_some() {
             self.discrepancy.clear_overwrite();
+            *ended = Unexplained::default();
         }
-        is_explained
     }
 }

@@ -17,12 +17,12 @@
 //! units from that sum. Example: 2 sales arrive during a reading, which falls by 2. If they stay open for the next
 //! reading, the unseen count is -2, and the sum is 0.
 //!
-//! Counts of sales, such as `sold` and the argument of `retract_sale`, are positive. The arguments of `add`, `find`,
-//! `use_leeway` and `record_unaccounted` are changes of the channel's quantity: negative for sold or missing units.
+//! Counts of sales, such as `sold` and the argument of `retract_sale`, are positive. The arguments of `add`, `find`
+//! and `use_leeway` are changes of the channel's quantity: negative for sold or missing units.
 
 use serde::{Deserialize, Serialize};
 
-use crate::listing::{InFlight, Listing, ReadingTerms};
+use crate::listing::{InFlight, Listing, Overlap, ReadingTerms};
 use crate::{Millis, limits};
 
 /// Sold units that no reading found gone, and that are no longer open (waiting for a reading). A
@@ -46,11 +46,6 @@ impl UnseenSales {
         self.set((units + not_gone - still_open).clamp(-still_open, limits::LEVEL_MAX), since);
     }
 
-    /// The open units that a reading has found gone already.
-    pub(crate) fn reopened(self) -> i64 {
-        (-self.units).max(0)
-    }
-
     const fn set(&mut self, units: i64, since: Millis) {
         *self = Self { units, since: if units > 0 { since } else { 0 } };
     }
@@ -61,7 +56,7 @@ impl Listing {
     pub fn record_replaced(&mut self, push: InFlight, terms: ReadingTerms, now: Millis) {
         let Some(shown) = self.range.shown else { return };
         // Unseen sales are not tracked for an ERP, which reports each movement.
-        if !terms.detects_hidden_changes {
+        if !terms.is_shop() {
             return;
         }
         // The quantity fell by `gone` before the push. Open sales explain `seen` of that, and the rest is missing.
@@ -70,8 +65,7 @@ impl Listing {
         // `push.from` is the quantity that the push expected to replace, so it allowed for the open sales of that time.
         // If some were retracted since, other orders took their units.
         self.discrepancy.unexplained_mut().find(seen - gone, now, terms.timeout_ms);
-        // True if edits (manual changes in the shop) count: they are not just overwritten, and the SKU is counted.
-        if terms.takes_edits {
+        if !self.discrepancy.is_uncounted() {
             // Sales that a reading has found gone must not open again. They would hide an edit of their size.
             self.range.since_request.sold =
                 self.range.since_request.sold.min(self.range.open.sold - seen);
@@ -88,14 +82,12 @@ impl Listing {
         terms: ReadingTerms,
         now: Millis,
     ) {
-        if !terms.detects_hidden_changes {
+        if !terms.is_shop() {
             // Unseen sales are not tracked here, so offset the open sales with an open restock.
             self.range.open.add(units.min(self.range.open.sold));
             self.range.since_request.add(units.min(self.range.since_request.sold));
             return;
         }
-        // The quantity that pushes and known orders alone would have left.
-        let explained = self.explained_quantity();
         // An order that arrived after the last response has no unseen units. Those of others must not open again, or
         // they would hide a sale.
         let of_others =
@@ -114,18 +106,10 @@ impl Listing {
         self.range
             .unseen
             .set(of_others + left.max(0) - self.range.open.sold, self.range.unseen.since);
-        // An unseen sale can mask part of a manual raise: a raise of 5 and a sale of 2 read as a raise of 3. Sales made
-        // elsewhere masked nothing, so the masked units fall towards the unseen sales that remain.
-        self.unmask(units, self.range.unseen.units, now);
+        // The order may have passed for a hidden part of a surplus.
+        self.discrepancy.mark_overlap(Overlap::Inexact, 0);
         if self.range.shown.is_some() {
             self.discrepancy.unexplained_mut().find(left.min(0), now, terms.timeout_ms);
-        }
-        if terms.takes_edits
-            && let Some((old, new)) = explained.zip(self.explained_quantity())
-        {
-            // The explained quantity should have risen by `units`. Add any deviation to the balance that later shows
-            // whether an edit was recorded with the wrong size.
-            self.record_unaccounted(new - old - units, now);
         }
     }
 }

@@ -42,9 +42,10 @@ impl UnsureSales {
 impl Listing {
     /// Records units that the channel may have taken off this listing. They first turn missing
     /// units (gone without an order) into doubtful ones. Returns the remaining units.
-    pub fn maybe_sold(&mut self, units: i64, now: Millis) -> i64 {
+    pub fn maybe_sold(&mut self, units: i64, at: Option<Millis>, now: Millis) -> i64 {
+        let (since, _) = self.record_order(0, at, now);
         self.count_ordered(units);
-        let rest = -self.discrepancy.unexplained_mut().explain_since(0, None, -units);
+        let rest = -self.discrepancy.unexplained_mut().explain_since(since, -units);
         self.move_test(-rest);
         self.discrepancy.unexplained_mut().add_uncertain(units - rest, now);
         if rest != units {

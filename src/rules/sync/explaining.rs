@@ -1,0 +1,369 @@
+//! Explains differences and questions by the movements that caused them: orders, counts, receipts and transfers.
+//!
+//! An event from before a reading is a part of the number that it found. So a late order changes the question about that
+//! number, or the count that it has become, and is not deducted twice.
+
+use alloc::vec::Vec;
+
+use super::drift::Edit;
+use super::polls::lists_within_ms;
+use crate::channel::Channel;
+use crate::ledger::MovementKind;
+use crate::limits::{CLOCKS_APART_MS, COUNTED_KEEP_MS, LISTED_WITHIN_MS};
+use crate::listing::{Counted, Listing, ListingId, ListingKey, Unexplained};
+use crate::machine::data::Data;
+use crate::machine::{Engine, Work};
+use crate::stock::booking::NewMovement;
+use crate::{Millis, PackedRef};
+
+/// A change of the questions that waits for the end of its command, because the movement that caused it is still being recorded.
+#[derive(Clone, Debug)]
+pub(crate) enum DeferredEdit {
+    /// The waiting surplus of a listing has changed.
+    Surplus(ListingId),
+    /// A movement explains these units of a listing's question.
+    Explained(ListingId, i64),
+    /// An earlier order replaces these units of a count.
+    Replaced(ListingId, Counted),
+}
+
+/// The units of an event at `at` that a number from `found_at` includes, if that number differed by `size`. A reading follows,
+/// and finds them again if the event was later.
+fn included(units: i64, at: Millis, size: i64, found_at: Millis, apart: Millis) -> i64 {
+    if at > found_at + apart {
+        0
+    } else if units < 0 && size > 0 && at <= found_at {
+        units
+    } else {
+        units.clamp(size.min(0), size.max(0))
+    }
+}
+
+impl Data {
+    /// Returns true if a person has counted all stock of a listing since a time. `counted` is a level that is being counted.
+    pub(super) fn is_counted_since(
+        &self,
+        id: &ListingId,
+        since: Option<Millis>,
+        counted: Option<(&str, &str, Millis)>,
+    ) -> bool {
+        let listing = self.listing_at(id).unwrap_or_default();
+        let time_of = |sku: &str, location: &str| match counted {
+            Some((own, at, time)) if (own, at) == (sku, location) => Some(time),
+            _ => self
+                .standing_count(sku, location)
+                .filter(|count| self.feed_of(count.index).is_none())
+                .map(|count| count.at),
+        };
+        let (parts, sources) = (self.stocked_parts(&id.sku), self.sources_at(id, &listing));
+        let mut levels = parts.iter().flat_map(|(sku, _)| sources.iter().map(move |at| (sku, at)));
+        levels.all(|(sku, at)| time_of(sku, at).is_some_and(|time| since <= Some(time)))
+    }
+}
+
+impl Engine {
+    /// Adds leeway for units that the channel took off sale, and may have put back. `size` is their
+    /// exact number, if a new order reports it.
+    pub(crate) fn add_unrecorded_sale(
+        &mut self,
+        work: &mut Work,
+        mut movement: NewMovement<'_>,
+        size: Option<i64>,
+    ) {
+        for units in [-movement.quantity, movement.quantity] {
+            movement.quantity = units;
+            self.add_unrecorded(work, &movement);
+        }
+        let Some((channel, size)) = movement.channel.zip(size) else { return };
+        let [id] = &self.meant(channel, movement.sku, movement.location, movement.listing)[..]
+        else {
+            return;
+        };
+        if self.replays_cancelled(channel) {
+            for units in [-size, size] {
+                self.record_own_move(id, units, movement.ordered_at.or(movement.occurred));
+            }
+        } else {
+            self.change_listing(id, |listing| listing.count_listed(size));
+        }
+    }
+
+    /// Returns true if an order that arrives cancelled counts as a sale and a restock. Its missing units would
+    /// otherwise wait for minutes. It must not explain an unpaid purchase.
+    fn replays_cancelled(&self, channel: &str) -> bool {
+        self.data.channels.get(channel).is_some_and(|Channel { definition, .. }| {
+            let capabilities = definition.capabilities();
+            !capabilities.lists_at_once && !capabilities.lists_when_paid
+        })
+    }
+
+    /// Adds leeway for a movement that the channel may have made and the ledger never records.
+    /// `movement` has the most units that the channel put on sale; below zero, took off sale.
+    pub(crate) fn add_unrecorded(&mut self, work: &mut Work, movement: &NewMovement<'_>) {
+        let (Some(channel), Some(occurred)) = (movement.channel, movement.occurred) else { return };
+        let channel_state = self.data.channels.get(channel);
+        let channel_state = channel_state
+            .filter(|channel| channel.definition.pushes && !channel.is_before(occurred));
+        let Some(lag) = channel_state.and_then(late_by) else { return };
+        let placed = movement.ordered_at.unwrap_or(occurred);
+        for (id, units) in self.moved_by(channel, movement) {
+            let edit = self.data.settled_edit(&id);
+            let explains = self.change_listing(&id, |listing| {
+                listing.may_have_moved(units, lag, work.stamp);
+                edit.found_at.is_some_and(|at| placed <= at) && listing.excuse(edit.units)
+            });
+            if explains == Some(true) {
+                self.put_edit(work, &id, Edit::default());
+                self.withdraw_writer(channel);
+            }
+            work.touch(&id.sku, None);
+        }
+    }
+
+    /// Records units that the channel moved itself, at the time `at` of its clock. The listing may already show the
+    /// change, may show it later, or a push may have overwritten it.
+    pub(crate) fn record_own_move(&mut self, id: &ListingId, units: i64, at: Option<Millis>) {
+        let now = self.data.now;
+        // An ERP's quantity also follows the movements of others, whenever they happened.
+        let timed = at.filter(|_| !self.data.shows_on_hand(id.channel()));
+        let rest = self.change_listing(id, |listing| listing.moved(units, timed, now));
+        self.record_explained(id, units, rest.unwrap_or(0), at);
+    }
+
+    /// Follows up on `units` that the channel moved at the time `at`. `rest` is the part that explained no difference of the
+    /// listing. It may be a part of its question, or of its last count.
+    pub(crate) fn record_explained(
+        &mut self,
+        id: &ListingId,
+        units: i64,
+        rest: i64,
+        at: Option<Millis>,
+    ) {
+        let Some(channel) = self.data.channels.get(id.channel()) else { return };
+        let (now, is_shop) = (self.data.now, !channel.definition.shows_on_hand());
+        // That is well within the wait for orders, so a sale after the wait is not older than the reading.
+        let apart = late_by(channel).map_or(CLOCKS_APART_MS, |wait| wait / 2);
+        let asked = self.data.drifts.by_listing.get(id).map_or(0, |drift| {
+            let found_at = drift.edit.found_at.unwrap_or(drift.since);
+            let size = drift.edit.units;
+            let units = if is_shop { rest } else { rest.clamp(size.min(0), size.max(0)) };
+            included(units, at.unwrap_or(found_at), size, found_at, apart)
+        });
+        if asked != 0 {
+            self.deferred_edits.push(DeferredEdit::Explained(id.clone(), asked));
+        }
+        let is_late = at.is_some_and(|at| channel.counted_at >= at.saturating_sub(apart));
+        if !is_shop || units == rest && asked == 0 && !is_late {
+            return;
+        }
+        let replaced = self.change_listing(id, |listing| {
+            // The order may be later than the reading. Then the next one finds its units again.
+            listing.range.require_reading();
+            listing.close_units(asked);
+            let counted = listing.discrepancy.counted.as_mut()?;
+            let at = at.filter(|_| now < counted.found_at + COUNTED_KEEP_MS)?;
+            let units = included(rest - asked, at, counted.units, counted.found_at, apart);
+            counted.units -= units;
+            let replaced = Counted { units, ..*counted };
+            listing.close_units(units);
+            (units != 0).then_some(replaced)
+        });
+        let replaced = replaced.flatten().map(|count| DeferredEdit::Replaced(id.clone(), count));
+        self.deferred_edits.extend(replaced);
+        self.withdraw_writer(id.channel());
+    }
+
+    /// Explains differences by stock that was counted, received or transferred. The person who
+    /// recorded the movement may also have typed it into the shops.
+    pub(crate) fn explain_moved(&mut self, movement: &NewMovement<'_>) {
+        let units = match movement.kind {
+            MovementKind::Receipt | MovementKind::Adjustment => movement.quantity,
+            MovementKind::Transfer => -movement.quantity,
+            MovementKind::Return if movement.channel.is_none() => movement.quantity,
+            _ => return,
+        };
+        // Nobody has also typed another shop's adjustment into this one.
+        let is_of_master = movement.channel.is_some_and(|name| self.data.shows_on_hand(name))
+            || self.data.location_kinds.mirrors.contains_key(movement.location);
+        if movement.is_reported && !is_of_master {
+            return;
+        }
+        let now = self.data.now;
+        for id in self.listed_at(movement.sku, movement.location) {
+            if movement.channel == Some(id.channel()) || self.data.shows_on_hand(id.channel()) {
+                continue;
+            }
+            let edit = self.data.settled_edit(&id);
+            let told = if edit.lowered > 0 { self.data.held_before(&id, edit) } else { 0 };
+            let asked = self.change_listing(&id, |listing| {
+                let is_counted = !listing.discrepancy.is_uncounted();
+                let waiting = listing.discrepancy.unexplained_mut();
+                // A receipt of another size is for other goods.
+                let is_same = |size: i64| size == units || movement.kind != MovementKind::Receipt;
+                let is_waiting = !is_counted || waiting.edits().any(|found| is_same(found.units));
+                let rest = if is_waiting { waiting.explain(units) } else { units };
+                if is_counted {
+                    listing.record_absorbed(units - rest, now);
+                }
+                // The number includes the units of older questions, which this movement explains first.
+                let own = rest + edit.lowered.min(told).min(-rest).max(0);
+                let asked = own.clamp(edit.units.min(0), edit.units.max(0));
+                let asked = if !is_counted || is_same(edit.units) { asked } else { 0 };
+                if rest < asked && listing.range.drafts() > 0 {
+                    listing.range.record_decrease(asked - rest);
+                }
+                asked
+            });
+            if let Some(asked) = asked.filter(|asked| *asked != 0) {
+                self.deferred_edits.push(DeferredEdit::Explained(id, asked));
+            }
+        }
+    }
+
+    /// Applies the deferred changes of questions, and frees the units of those that a limit has dropped.
+    pub(crate) fn settle_edits(&mut self, work: &mut Work) {
+        for deferred in core::mem::take(&mut self.deferred_edits) {
+            match deferred {
+                DeferredEdit::Surplus(id) => self.put_edit(work, &id, self.data.settled_edit(&id)),
+                DeferredEdit::Explained(id, units) => {
+                    let mut edit = self.data.settled_edit(&id);
+                    if units < 0 && edit.units > 0 {
+                        // The surplus was larger by the sale that hid it.
+                        edit.kept -= if edit.kept > 0 { units } else { 0 };
+                        edit.units -= units;
+                    } else {
+                        edit.explain(units);
+                    }
+                    self.put_edit(work, &id, edit);
+                    self.withdraw_writer(id.channel());
+                }
+                DeferredEdit::Replaced(id, count) => self.correct_count(work, &id, count),
+            }
+        }
+        for sku in core::mem::take(&mut self.data.drifts_mut().freed) {
+            work.touch(&sku, None);
+        }
+    }
+
+    /// Ends the questions about a level that a person has counted since. The count already allows for their units.
+    pub(crate) fn end_questions(&mut self, work: &mut Work, sku: &str, location: &str, at: Millis) {
+        if self.data.drifts.by_listing.entries().is_empty() {
+            return;
+        }
+        let counted = Some((sku, location, at));
+        for holder in core::iter::once(sku.into()).chain(self.data.kits.containing(sku)) {
+            for id in self.listed_at(&holder, location) {
+                let Some(drift) = self.data.drifts.by_listing.get(&id) else { continue };
+                let found_at = self.data.asked_edit(&id, drift.edit).found_at;
+                let is_edited = self
+                    .data
+                    .listing_at(&id)
+                    .is_some_and(|listing| self.data.is_edited(&id, &listing));
+                if is_edited && self.data.is_counted_since(&id, found_at, counted) {
+                    self.change_listing(&id, |listing| {
+                        listing.discrepancy.unexplained_mut().forget_surplus(at);
+                    });
+                    self.put_edit(work, &id, Edit::default());
+                }
+            }
+        }
+    }
+
+    /// Records opposite edits at two locations of one channel as a transfer, and clears both edits.
+    /// Example: 5 units are missing at one location, and another has a surplus of 5.
+    pub(crate) fn follow_transfers(
+        &mut self,
+        work: &mut Work,
+        found: &mut [(ListingId, Unexplained)],
+    ) {
+        for from in 0..found.len() {
+            let gone = found.get(from).map(|(id, edit)| (id.clone(), edit.drifting()));
+            let Some((ListingId { key, sku }, units)) = gone.filter(|(_, units)| *units < 0) else {
+                continue;
+            };
+            if self.data.kits.components(&sku).is_some() {
+                continue;
+            }
+            // The single location that a listing sells from. `None` for an ERP, a sum, or a listing being removed.
+            let at = |id: &ListingId| {
+                let listing = self.data.listing_at(id)?;
+                let channel = self.data.channels.get(id.channel())?;
+                let sells = !channel.definition.shows_on_hand() && !listing.removing;
+                let [location] = channel.sources_of(&listing) else { return None };
+                sells.then(|| location.clone())
+            };
+            let source = at(&ListingId { key: key.clone(), sku: sku.clone() });
+            let target = found.iter().enumerate().find_map(|(to, (id, more))| {
+                let is_same = id.sku == sku && id.channel() == key.channel();
+                let target = at(id)?;
+                if !is_same || more.drifting() != -units {
+                    return None;
+                }
+                Some((to, target))
+            });
+            let Some((source, (to, target))) = source.zip(target) else { continue };
+            // The next report of a feed, an ERP or a marketplace would take back its half alone.
+            let is_reported = |location: &str| self.data.is_managed(&sku, location);
+            if source == target || is_reported(&source) != is_reported(&target) {
+                continue;
+            }
+            let followed =
+                [(units, &source), (-units, &target)].into_iter().all(|(quantity, location)| {
+                    let kind = MovementKind::Adjustment;
+                    let movement = NewMovement {
+                        channel: Some(key.channel()),
+                        is_reported: true,
+                        reason: Some("the channel shows them at another of its places"),
+                        ..NewMovement::new(work, kind, &sku, quantity, location, "transfer")
+                    };
+                    let is_recorded = self.record_movement(work, &movement).is_ok();
+                    if is_recorded {
+                        self.observe(&movement);
+                    }
+                    is_recorded
+                });
+            // A level at its limit rejects the movement. A person then has to count it.
+            if followed {
+                for listing_id in [from, to] {
+                    if let Some((_, edit)) = found.get_mut(listing_id) {
+                        *edit = Unexplained::default();
+                    }
+                }
+            }
+        }
+    }
+
+    /// Resumes the pushes that waited for a count of this SKU at a location. That includes kits
+    /// whose components are now all counted.
+    pub(crate) fn record_counted(&mut self, work: &mut Work, sku: &str, location: &str) {
+        for holder in core::iter::once(sku.into()).chain(self.data.kits.containing(sku)) {
+            let places = self.listed_at(&holder, location);
+            if places.is_empty() || !self.data.is_counted(&holder, location) {
+                continue;
+            }
+            for id in places {
+                let was_uncounted = |listing: &mut Listing| listing.discrepancy.mark_counted();
+                if self.change_listing(&id, was_uncounted) == Some(true) {
+                    self.data.drifts_mut().forget(&id);
+                    work.touch(&holder, None);
+                }
+            }
+        }
+    }
+
+    /// The listings of a SKU that draw from a location.
+    pub(crate) fn listed_at(&self, sku: &str, location: &str) -> Vec<ListingId> {
+        let Some(stock) = self.data.stock.get(sku) else { return Vec::new() };
+        let is_there = |(key, listing): &(ListingKey, PackedRef<'_, Listing>)| {
+            self.data.sources_of(key, listing).iter().any(|source| source == location)
+        };
+        let listings = stock.listings.packed().filter(is_there);
+        listings.map(|(key, _)| ListingId { key, sku: sku.into() }).collect()
+    }
+}
+
+/// The time by which a channel's orders and its readings may be apart. `None` if its listings have no
+/// [leeway](crate::listing::ListingLeeway): an ERP reports each movement by itself.
+pub(super) fn late_by(channel: &Channel) -> Option<Millis> {
+    (!channel.definition.shows_on_hand()).then(|| lists_within_ms(channel).min(LISTED_WITHIN_MS))
+}

@@ -1,0 +1,301 @@
+//! Promise: a question holds a number, its missing units stay off sale until evidence, and accepting it is a count.
+
+use memory_shop::OrderChange;
+use state::Reply;
+use state::allocation::policy::Each;
+use state::allocation::{Exposures, Mode};
+use state::command::{Command, StockCount};
+use state::ledger::MovementKind;
+use state::limits::{DAY_MS, MINUTE_MS, SECOND_MS};
+use state::sync::drift::AskReason;
+use state::sync::edits::EditMode::{self, Accept, Ask, Overwrite};
+
+use super::Shops;
+use crate::common::{self, policy, request};
+
+impl Shops {
+    fn answer(&mut self, question: usize, accept: bool) -> Reply {
+        let drift = self.questions()[question].number;
+        let (reply, _) = self.node.apply(Command::Decide { drift, accept });
+        self.sync();
+        reply
+    }
+
+    /// Rests for longer than any channel but eBay takes to list an order.
+    fn wait(&mut self) {
+        (0..8).for_each(|_| self.rest());
+    }
+
+    fn count(&mut self, units: i64) {
+        let id = self.node.index.to_string();
+        let mut count = request(&id, MovementKind::Adjustment, &self.sku, 0);
+        count.count = Some(StockCount { units, index: u64::MAX });
+        self.node.apply(common::movements(vec![count]));
+    }
+}
+
+// A broken unit went back on sale within a minute.
+#[test]
+fn every_decrease_stays_off_sale_by_default() {
+    for kind in ["amazon", "generic", "shopify", "walmart", "woocommerce"] {
+        for (units, typed, is_escalated) in
+            [(10, 9, false), (10, 8, false), (10, 7, true), (2, 1, false), (1, 0, true)]
+        {
+            for accept in [true, false] {
+                let mut shops = Shops::of_kind(kind, EditMode::default(), 1, units);
+                shops.set(0, typed);
+                shops.wait();
+                shops.node.now += 100 * DAY_MS;
+                shops.rest();
+                assert_eq!((shops.available(), shops.shown()), (units, [typed; 2]), "{kind}");
+                let [question] = shops.questions()[..] else { panic!("{kind}") };
+                assert_eq!((question.shown, question.is_escalated), (Some(typed), is_escalated));
+                assert_eq!(
+                    (question.on_sale, question.if_accepted, question.if_rejected),
+                    (typed, Some(typed), units)
+                );
+                shops.answer(0, accept);
+                shops.assert(if accept { typed } else { units }, &[]);
+            }
+        }
+    }
+}
+
+// Typing 120 and then 125 gave 145.
+#[test]
+fn a_newer_number_replaces_the_older_one() {
+    let numbers = [[120, 125], [120, 120], [120, 90], [90, 80], [90, 95], [0, 130], [130, 0]];
+    for (mode, kind) in [(Ask, "woocommerce"), (Ask, "shopify"), (Overwrite, "woocommerce")] {
+        for (typed, waits) in numbers.into_iter().flat_map(|typed| [(typed, false), (typed, true)])
+        {
+            for second in [0, 1] {
+                println!("{mode:?} {kind} {typed:?}, waits: {waits}, then in shop {second}");
+                let mut shops = Shops::of_kind(kind, mode, 1, 100);
+                shops.set(0, typed[0]);
+                shops.sync();
+                shops.node.now += 2 * SECOND_MS;
+                if waits {
+                    shops.wait();
+                }
+                shops.set(second, typed[1]);
+                shops.wait();
+                shops.sell(1, 1);
+                shops.wait();
+                let newest = shops.questions().into_iter().enumerate();
+                let (newest, question) = newest.max_by_key(|(_, one)| one.found_at).unwrap();
+                let left = typed[1] - 1;
+                assert_eq!(
+                    (question.shown, question.if_accepted),
+                    (Some(typed[1]), Some(left.max(0)))
+                );
+                shops.answer(newest, true);
+                assert_eq!((shops.available(), shops.drifts()), (left, vec![]));
+            }
+        }
+    }
+}
+
+// Typing 20 into both shops gave 40, and typing 0 over 21 gave -21.
+#[test]
+fn the_same_number_in_two_shops_is_one_count() {
+    for (units, typed) in [(0, 20), (10, 30), (21, 0), (10, 4)] {
+        for (answered, accept) in [(0, true), (1, true), (0, false), (1, false)] {
+            let mut shops = Shops::with(Ask, 1, units);
+            shops.set(0, typed);
+            shops.set(1, typed);
+            shops.rest();
+            assert_eq!(shops.shown(), [typed.min(units); 2]);
+            shops.answer(answered, accept);
+            shops.rest();
+            shops.assert(if accept { typed } else { units }, &[]);
+        }
+    }
+}
+
+#[test]
+fn a_newer_number_outlasts_the_answer_to_an_older_one() {
+    for accept in [true, false] {
+        let mut shops = Shops::new(Ask);
+        shops.edit(0, 8);
+        shops.edit(1, 5);
+        assert_eq!(shops.shown(), [5; 2]);
+        shops.answer(0, accept);
+        assert_eq!((shops.shown(), shops.questions()[0].if_accepted), ([5; 2], Some(5)));
+        shops.answer(0, true);
+        shops.assert(5, &[]);
+    }
+}
+
+// Shopify explained an increase only after three minutes, so people typed it again.
+#[test]
+fn a_surplus_is_set_back_and_asked_about_at_once() {
+    let mut shops = Shops::of_kind("shopify", Ask, 1, 10);
+    shops.set(0, 30);
+    shops.sync();
+    let [early] = shops.questions()[..] else { panic!() };
+    assert_eq!((shops.shown(), early.shown, early.is_escalated), ([10; 2], Some(30), false));
+    shops.wait();
+    let [late] = shops.questions()[..] else { panic!() };
+    assert_eq!((late.number, late.is_pending, late.is_escalated), (early.number, false, true));
+}
+
+#[test]
+fn a_restock_withdraws_its_question() {
+    let mut shops = Shops::new(Ask);
+    shops.sell(0, 4);
+    shops.rest();
+    let cancel = OrderChange::Cancel { restocks: true };
+    let cancelled = shops.stores[0].change(0, cancel, shops.node.now).unwrap();
+    shops.set(0, 10);
+    shops.sync();
+    assert_eq!(shops.drifts(), [(4, None)]);
+    shops.deliver(0, vec![cancelled]);
+    shops.sync();
+    shops.assert(10, &[]);
+}
+
+#[test]
+fn a_count_includes_earlier_orders_and_no_later_movement() {
+    for (typed, arrives) in [3, 30].into_iter().flat_map(|typed| (0..3).map(move |at| (typed, at)))
+    {
+        println!("{typed} typed, order at step {arrives}");
+        let mut shops = Shops::new(Ask);
+        shops.sell(0, 2);
+        let mut late = std::mem::take(&mut shops.orders[0]);
+        shops.node.now += MINUTE_MS;
+        shops.set(0, typed);
+        for step in 0..3 {
+            shops.sync();
+            if step == arrives {
+                shops.deliver(0, std::mem::take(&mut late));
+            }
+            shops.rest();
+            match step {
+                0 => {
+                    shops.sell(1, 1);
+                    shops.receive(7);
+                }
+                1 => drop(shops.answer(0, true)),
+                _ => {}
+            }
+        }
+        shops.assert(typed + 6, &[]);
+    }
+}
+
+#[test]
+fn an_undo_brings_the_question_back() {
+    for (typed, accept) in [(0, true), (0, false), (30, true), (30, false)] {
+        let mut shops = Shops::with(Ask, 3, 10);
+        shops.each(|shops| shops.edit(0, typed));
+        shops.decide(accept);
+        shops.undo();
+        assert_eq!(shops.drifts(), [(typed - 10, None); 3]);
+        shops
+            .each(|shops| assert_eq!((shops.available(), shops.shown()), (10, [typed.min(10); 2])));
+    }
+}
+
+#[test]
+fn a_count_answers_an_edit_that_still_waits_for_orders() {
+    for (typed, counted) in [(0, 7), (0, 10), (30, 12)] {
+        let mut shops = Shops::new(Ask);
+        shops.set(0, typed);
+        shops.sync();
+        shops.node.now += SECOND_MS;
+        shops.count(counted);
+        shops.rest();
+        shops.assert(counted, &[]);
+    }
+}
+
+// Amazon lists some orders after any wait.
+#[test]
+fn overwrite_answers_only_where_a_poll_rules_out_a_sale() {
+    for (kind, shown) in [("amazon", 4), ("shopify", 10), ("woocommerce", 10)] {
+        let mut shops = Shops::of_kind(kind, Overwrite, 1, 10);
+        shops.set(0, 4);
+        shops.wait();
+        assert_eq!((shops.shown(), shops.drifts()), ([shown; 2], vec![(-6, None)]), "{kind}");
+    }
+}
+
+// Twelve last units that sold at Amazon passed for another app, and went back on sale.
+#[test]
+fn a_mass_fall_lowers_all_shops_unless_a_program_is_evident() {
+    for mode in [Ask, Accept, Overwrite] {
+        for (units, other, reason) in [(1, 0, None), (10, 10, Some(AskReason::Program))] {
+            let mut shops = Shops::of_kind("amazon", mode, 12, units);
+            shops.each(|shops| shops.set(0, 0));
+            shops.wait();
+            shops.each(|shops| assert_eq!(shops.shown(), [0, other], "{mode:?}"));
+            let reason = reason.or((mode == Accept).then_some(AskReason::Many));
+            assert_eq!(shops.drifts(), [(-units, reason); 12]);
+            shops.decide(false);
+            shops.each(|shops| shops.assert(units, &[]));
+        }
+    }
+}
+
+#[test]
+fn a_number_that_keeps_returning_closes_no_other_shop() {
+    let mut shops = Shops::new(Ask);
+    for other in [0, 0, 10] {
+        shops.edit(0, 0);
+        assert_eq!(shops.shown(), [0, other]);
+        shops.decide(false);
+    }
+}
+
+#[test]
+fn a_zero_ends_all_sales_of_a_capped_listing() {
+    let mut shops = Shops::with(Ask, 1, 100);
+    let mut capped = policy(Mode::Shared, &[("a", 1), ("b", 1)], &[]);
+    capped.max = Each::All(5);
+    shops.node.apply(common::put_policies(vec![capped]));
+    shops.rest();
+    shops.edit(0, 0);
+    assert_eq!(shops.shown(), [0; 2]);
+    shops.decide(true);
+    shops.assert(0, &[]);
+}
+
+// The other shop rose again, and sold the broken units.
+#[test]
+fn the_missing_units_of_a_removed_shop_wait_for_a_count() {
+    for (is_asked, abandon) in [(true, true), (true, false), (false, true), (false, false)] {
+        let mut shops = Shops::new(Ask);
+        shops.set(0, 4);
+        shops.sync();
+        if is_asked {
+            shops.rest();
+        }
+        shops.node.apply(Command::RemoveChannel { channel: "a".into(), abandon });
+        for _ in 0..3 {
+            shops.node.now += 20 * SECOND_MS;
+            shops.node.apply(Command::Tick);
+            if shops.node.state.data().channels.contains_key("a") {
+                shops.step(0, "P-0");
+                shops.poll(0);
+            }
+            shops.step(1, "P-0");
+        }
+        assert!(!shops.node.state.data().channels.contains_key("a"));
+        assert_eq!((shops.shown()[1], shops.needs_count()), (4, true));
+        shops.count(9);
+        shops.step(1, "P-0");
+        assert_eq!(shops.shown()[1], 9);
+        shops.node.check().unwrap();
+    }
+}
+
+#[test]
+fn the_audit_verifies_no_surplus_that_a_shop_keeps() {
+    let mut shops = Shops::new(Accept);
+    shops.sell(0, 1);
+    shops.rest();
+    shops.edit(0, 30);
+    assert_eq!(shops.shown(), [30, 9]);
+    let target = shops.node.state.data().audit_target("a", "P-0", &mut Exposures::default());
+    assert_eq!(target.unwrap().excess(30), 21);
+}
