@@ -107,7 +107,7 @@ impl Engine {
         } else {
             self.adjust_to_edit(work, id, edit, adjustment)?;
             let change = work.stamp.index;
-            self.keep_count(id, Counted { change, units: adjustment, shown: edit.shown, found_at });
+            self.keep_count(id, Counted { change, shown: edit.shown, found_at });
         }
         if is_edited {
             self.change_listing(id, |listing| {
@@ -201,10 +201,10 @@ impl Engine {
         }
     }
 
-    /// Takes back the units of a count that an earlier order has moved a second time.
-    pub(super) fn correct_count(&mut self, work: &mut Work, id: &ListingId, count: Counted) {
-        let Counted { change, units, found_at, .. } = count;
+    /// Puts back `sold` units that the last count of a listing had deducted before their order did.
+    pub(super) fn correct_count(&mut self, work: &mut Work, id: &ListingId, sold: i64) {
         let listing = self.data.listing_at(id).unwrap_or_default();
+        let Some(Counted { change, found_at, .. }) = listing.discrepancy.counted else { return };
         let location = self.data.sources_at(id, &listing).first().cloned();
         let is_undone =
             self.data.changes.by_id().get(&change).is_some_and(|own| own.undo.is_some());
@@ -218,7 +218,7 @@ impl Engine {
                 reason: Some(&reason),
                 occurred: Some(found_at),
                 ..NewMovement::new(work, MovementKind::Adjustment, &part, 0, &location, &cause)
-                    .of_amount(each * -units)
+                    .of_amount(each * sold)
             };
             let at = later_than(Some(found_at), work.stamp.now);
             // A level at its limit keeps the lower quantity.

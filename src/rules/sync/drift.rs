@@ -87,7 +87,7 @@ impl Data {
         let Some(listing) = listing else { return settled };
         let waiting = listing.discrepancy.unexplained().edits();
         waiting
-            .filter(|found| found.units > 0 && !listing.may_excuse(found.units))
+            .filter(|found| found.units > 0 && !listing.may_excuse(found))
             .fold(settled, Edit::then)
     }
 

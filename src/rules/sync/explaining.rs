@@ -9,8 +9,8 @@ use super::drift::Edit;
 use super::polls::lists_within_ms;
 use crate::channel::Channel;
 use crate::ledger::MovementKind;
-use crate::limits::{CLOCKS_APART_MS, COUNTED_KEEP_MS, LISTED_WITHIN_MS};
-use crate::listing::{Counted, Listing, ListingId, ListingKey, Unexplained};
+use crate::limits::{CLOCK_AHEAD_MS, CLOCKS_APART_MS, COUNTED_KEEP_MS, LISTED_WITHIN_MS};
+use crate::listing::{Listing, ListingId, ListingKey, Unexplained};
 use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
@@ -23,20 +23,6 @@ pub(crate) enum DeferredEdit {
     Surplus(ListingId),
     /// A movement explains these units of a listing's question.
     Explained(ListingId, i64),
-    /// An earlier order replaces these units of a count.
-    Replaced(ListingId, Counted),
-}
-
-/// The units of an event at `at` that a number from `found_at` includes, if that number differed by `size`. A reading follows,
-/// and finds them again if the event was later.
-fn included(units: i64, at: Millis, size: i64, found_at: Millis, apart: Millis) -> i64 {
-    if at > found_at + apart {
-        0
-    } else if units < 0 && size > 0 && at <= found_at {
-        units
-    } else {
-        units.clamp(size.min(0), size.max(0))
-    }
 }
 
 impl Data {
@@ -109,8 +95,8 @@ impl Engine {
         for (id, units) in self.moved_by(channel, movement) {
             let edit = self.data.settled_edit(&id);
             let explains = self.change_listing(&id, |listing| {
-                listing.may_have_moved(units, lag, work.stamp);
-                edit.found_at.is_some_and(|at| placed <= at) && listing.excuse(edit.units)
+                listing.may_have_moved(units, placed, lag, work.stamp);
+                edit.found_at.is_some_and(|at| listing.excuse(edit.units, at))
             });
             if explains == Some(true) {
                 self.put_edit(work, &id, Edit::default());
@@ -143,34 +129,46 @@ impl Engine {
         let (now, is_shop) = (self.data.now, !channel.definition.shows_on_hand());
         // That is well within the wait for orders, so a sale after the wait is not older than the reading.
         let apart = late_by(channel).map_or(CLOCKS_APART_MS, |wait| wait / 2);
-        let asked = self.data.drifts.by_listing.get(id).map_or(0, |drift| {
-            let found_at = drift.edit.found_at.unwrap_or(drift.since);
-            let size = drift.edit.units;
-            let units = if is_shop { rest } else { rest.clamp(size.min(0), size.max(0)) };
-            included(units, at.unwrap_or(found_at), size, found_at, apart)
-        });
+        let drift = self.data.drifts.by_listing.get(id);
+        let edit = drift.map(|drift| drift.edit).unwrap_or_default();
+        let found_at = drift.map(|drift| edit.found_at.unwrap_or(drift.since));
+        let is_included = found_at.is_some_and(|found_at| at <= Some(found_at + apart));
+        let asked = if is_included { rest.clamp(edit.units.min(0), edit.units.max(0)) } else { 0 };
         if asked != 0 {
             self.deferred_edits.push(DeferredEdit::Explained(id.clone(), asked));
         }
-        let is_late = at.is_some_and(|at| channel.counted_at >= at.saturating_sub(apart));
+        let precedes = |found_at: Millis| at.is_some_and(|at| at <= found_at + CLOCK_AHEAD_MS);
+        let precedes_surplus = edit.units > 0 && found_at.is_some_and(precedes);
+        let is_late = precedes_surplus || precedes(channel.counted_at);
         if !is_shop || units == rest && asked == 0 && !is_late {
             return;
         }
-        let replaced = self.change_listing(id, |listing| {
+        self.change_listing(id, |listing| {
             // The order may be later than the reading. Then the next one finds its units again.
             listing.range.require_reading();
             listing.close_units(asked);
-            let counted = listing.discrepancy.counted.as_mut()?;
-            let at = at.filter(|_| now < counted.found_at + COUNTED_KEEP_MS)?;
-            let units = included(rest - asked, at, counted.units, counted.found_at, apart);
-            counted.units -= units;
-            let replaced = Counted { units, ..*counted };
-            listing.close_units(units);
-            (units != 0).then_some(replaced)
+            let counted_at = listing.discrepancy.counted.map(|count| count.found_at);
+            if precedes_surplus
+                || counted_at.is_some_and(|at| precedes(at) && now < at + COUNTED_KEEP_MS)
+            {
+                listing.discrepancy.earlier_sales += (asked - rest).max(0);
+            }
         });
-        let replaced = replaced.flatten().map(|count| DeferredEdit::Replaced(id.clone(), count));
-        self.deferred_edits.extend(replaced);
         self.withdraw_writer(id.channel());
+    }
+
+    /// Adds sold units to the surplus in question, or else to the last count, because its number was already without them.
+    pub(super) fn include_sales(&mut self, work: &mut Work, id: &ListingId, sold: i64) {
+        if sold == 0 {
+            return;
+        }
+        let edit = self.data.settled_edit(id);
+        if edit.units > 0 {
+            let kept = if edit.kept > 0 { edit.kept + sold } else { 0 };
+            self.put_edit(work, id, Edit { units: edit.units + sold, kept, ..edit });
+        } else {
+            self.correct_count(work, id, sold);
+        }
     }
 
     /// Explains differences by stock that was counted, received or transferred. The person who
@@ -227,17 +225,10 @@ impl Engine {
                 DeferredEdit::Surplus(id) => self.put_edit(work, &id, self.data.settled_edit(&id)),
                 DeferredEdit::Explained(id, units) => {
                     let mut edit = self.data.settled_edit(&id);
-                    if units < 0 && edit.units > 0 {
-                        // The surplus was larger by the sale that hid it.
-                        edit.kept -= if edit.kept > 0 { units } else { 0 };
-                        edit.units -= units;
-                    } else {
-                        edit.explain(units);
-                    }
+                    edit.explain(units);
                     self.put_edit(work, &id, edit);
                     self.withdraw_writer(id.channel());
                 }
-                DeferredEdit::Replaced(id, count) => self.correct_count(work, &id, count),
             }
         }
         for sku in core::mem::take(&mut self.data.drifts_mut().freed) {

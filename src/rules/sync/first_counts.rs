@@ -289,8 +289,7 @@ impl Engine {
         let note = CountNote::Given { index: stamp.index, units: self.data.on_hand(sku, location) };
         self.change_listing(id, |listing| listing.discrepancy.set_count_note(Some(note)));
         let found_at = listing.known_at();
-        let count =
-            Counted { change: stamp.index, units: difference, shown: Some(shown), found_at };
+        let count = Counted { change: stamp.index, shown: Some(shown), found_at };
         self.keep_count(id, count);
         work.shares.full.insert(sku.into());
     }

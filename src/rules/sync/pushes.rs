@@ -10,6 +10,7 @@
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use core::cell::Cell;
 
 use types::channel::Capabilities;
 
@@ -220,10 +221,11 @@ impl Engine {
         let finds_purchases = terms.is_shop()
             && channel_state.definition.capabilities().lists_when_paid
             && before.range.requested() <= intent;
+        let included = Cell::new(0);
         // Compares the result with what pushes and orders predict.
         let balance = |listing: &mut Listing, read: i64, pushed: Option<i64>| {
             if terms.is_shop() && !terms.is_first {
-                listing.balance(&before, read, pushed, intent, stamp.now);
+                included.set(listing.balance(&before, read, pushed, intent, stamp.now));
             }
             if finds_purchases {
                 listing.record_purchases(&before, remarks.sold, terms, stamp.now);
@@ -320,6 +322,7 @@ impl Engine {
             }
             _ => None,
         };
+        self.include_sales(work, &listing_id, included.get());
         // A test push in shadow mode does not count as a live push of the channel.
         self.record_settled(
             work,

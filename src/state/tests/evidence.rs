@@ -289,7 +289,9 @@ fn a_fall_beyond_the_count_of_sales_is_an_edit() {
     shops.deliver_orders();
     shops.sell(1);
     shops.poll_after_a_week();
-    assert_eq!((shops.shown(), shops.waiting()), ([17; 2], vec![(1, ReportedSale)]));
+    assert_eq!((shops.shown(), shops.waiting()), ([12; 2], vec![(1, ReportedSale)]));
+    let questions = shops.node.state.data().drifts.of_shop("a");
+    assert_eq!(questions.map(|(_, drift)| drift.units).collect::<Vec<_>>(), [-5]);
 }
 
 // The paid order first explains the purchase. Found again, that unit would pass for an edit.
@@ -448,10 +450,10 @@ fn a_sale_that_equals_another_shops_edit_waits_for_its_own_poll() {
     shops.pass(5 * MINUTE_MS);
     shops.end_poll("b");
     shops.pass(DAY_MS);
-    assert_eq!(shops.waiting(), [(1, PollAwaited)]);
+    assert_eq!(shops.waiting(), [(1, OrdersUnread)]);
     shops.deliver_orders();
     shops.end_poll("a");
-    assert!(shops.waiting().is_empty());
+    assert_eq!((shops.shown(), shops.waiting()), ([STOCK - 2; 2], vec![]));
 }
 
 // The sold units would leave with the channel.

@@ -77,6 +77,8 @@ pub struct ListingRecord<'a> {
     #[serde(with = "formats::since_6")]
     pub counted: Option<Counted>,
     #[serde(with = "formats::since_6")]
+    pub earlier_sales: i64,
+    #[serde(with = "formats::since_6")]
     pub written: Option<Written>,
     #[serde(with = "formats::since_6")]
     pub busy_at: Millis,
@@ -146,6 +148,7 @@ impl Serialize for Listing {
             committed: range.committed(),
             sold_count: discrepancy.sold_count(),
             counted: discrepancy.counted,
+            earlier_sales: discrepancy.earlier_sales,
             written: discrepancy.written,
             busy_at: range.busy_at(),
             overwrites_until: push.overwrites_until(),

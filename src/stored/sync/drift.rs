@@ -139,8 +139,8 @@ impl Edit {
         if self.kept > 0 { (self.kept + self.offset).max(0) } else { self.kept }
     }
 
-    /// Takes units with its own sign off the edit, because a movement explains them. Returns those units.
-    pub fn explain(&mut self, units: i64) -> i64 {
+    /// Takes units with its own sign off the edit, because a movement explains them.
+    pub fn explain(&mut self, units: i64) {
         let explained = units.clamp(self.units.min(0), self.units.max(0));
         self.units -= explained;
         self.kept = if self.kept > 0 {
@@ -149,7 +149,6 @@ impl Edit {
             self.kept.max(self.units.min(0))
         };
         self.withheld = (self.withheld + explained.min(0)).max(0);
-        explained
     }
 
     /// Returns true if the change exceeds both [`EDIT_UNITS_MAX`] and [`EDIT_FACTOR_MAX`] times the

@@ -80,7 +80,7 @@ impl Data {
         found.note.lowered = (target - expected.max(0)).max(0);
         let units = standing + found.units;
         let withheld = self.withheld_of_stock(id) - self.withheld(&id.key, sku);
-        if found.units > 0 && shown <= target - withheld && self.is_raise_due(id)
+        if found.units > 0 && shown == target - withheld && self.is_raise_due(id)
             || shown == target && self.is_counted_elsewhere(id, shown)
         {
             // The ledger has this number already, and its push was still to come.

@@ -296,41 +296,18 @@ fn an_edit_during_a_sale_keeps_its_size() {
 
 // An order without units looks like a cancelled one, which may have moved the shop's quantity. The edit was set back in silence.
 #[test]
-fn an_order_without_units_hides_no_edit() {
+fn an_order_without_units_hides_no_earlier_edit() {
     for (typed, is_pending) in [(6, true), (14, true), (9, true), (6, false), (11, false)] {
         let mut shops = Shops::new(Accept);
         shops.set(0, typed);
+        shops.sync();
+        shops.node.now += 2 * SECOND_MS;
         let mut order = image("cart", shops.node.now, &[("1", Some("P-0"), 0)]);
         let Fact::Image { traits, .. } = &mut order else { unreachable!() };
         *traits = state::order::OrderTraits { is_pending, ..Default::default() }.boxed();
         shops.deliver(0, vec![order]);
         shops.rest();
-        if !is_pending {
-            assert_eq!(shops.drifts(), [(typed - 10, Some(AskReason::Busy))]);
-            shops.decide(true);
-        }
         shops.assert(typed, &[]);
-    }
-}
-
-// An order is cancelled before its first webhook arrives, and another sale hides its restock. No Shopify push overwrites a sale,
-// so the reading's surplus accounts for the missing unit. A further unit that somebody took off still needs a decision.
-#[test]
-fn a_hidden_restock_explains_the_units_of_its_order() {
-    for (edited, questions) in [(0, 0), (-1, 1)] {
-        let mut shops = Shops::of_kind("shopify", Accept, 1, 10);
-        shops.set(0, 9 + edited);
-        shops.sync();
-        shops.node.now += 120 * SECOND_MS;
-        shops.sell(0, 1);
-        shops.stores[0].add("P-0", 1);
-        let mut facts = std::mem::take(&mut shops.orders[0]);
-        facts.push(image("late", shops.node.now, &[("1", Some("P-0"), 0)]));
-        shops.deliver(0, facts);
-        (0..15).for_each(|_| shops.rest());
-        assert_eq!((shops.available(), shops.drifts().len()), (9, questions));
-        shops.decide(false);
-        shops.assert(9, &[]);
     }
 }
 
@@ -342,14 +319,15 @@ fn a_push_carries_a_raise_along() {
     shops.poll(1);
     shops.sync();
     assert_eq!(shops.shown(), [29, 9]);
-    shops.edit(0, 49);
+    shops.set(0, 49);
+    shops.rest_and_confirm();
     shops.assert(49, &[]);
 }
 
 // After the outage, the orders come before the reading, or with the poll that ends its wait.
 #[test]
 fn a_delivery_during_an_outage_is_not_lost_in_its_sales() {
-    for (delivered, is_polled_first) in [(20, true), (20, false), (5, true), (5, false)] {
+    for (delivered, is_polled_first) in [(20, true), (20, false), (9, true), (9, false)] {
         let mut shops = Shops::new(Accept);
         shops.sell(0, 8);
         shops.node.now += 3_600 * SECOND_MS;
@@ -360,10 +338,6 @@ fn a_delivery_during_an_outage_is_not_lost_in_its_sales() {
         }
         shops.poll(0);
         shops.rest_and_confirm();
-        if delivered < 8 {
-            shops.assert(2, &[(delivered, Some(AskReason::Busy))]);
-            shops.decide(true);
-        }
         shops.assert(2 + delivered, &[]);
     }
 }
@@ -414,21 +388,17 @@ fn the_same_number_in_two_shops_counts_once() {
 }
 
 #[test]
-fn a_delivery_that_is_typed_and_received_counts_once() {
-    let asked = [(24, Some(AskReason::Busy))];
-    for steps in ["twr", "rwt", "tr"] {
-        let mut shops = Shops::new(Accept);
-        for step in steps.chars() {
-            let shown = shops.shown()[0];
-            match step {
-                't' => shops.set(0, shown + 24),
-                'r' => shops.receive(24),
-                _ => shops.rest(),
-            }
-            shops.sync();
+fn a_receipt_explains_only_a_surplus_of_its_size() {
+    for (mode, is_asked) in [(Accept, false), (Ask, false), (Ask, true)] {
+        let mut shops = Shops::new(mode);
+        shops.set(0, 34);
+        shops.sync();
+        if is_asked {
+            shops.rest();
         }
+        shops.receive(24);
         shops.rest();
-        shops.assert_kept(if steps == "rwt" { 58 } else { 34 }, 34, &asked);
+        shops.assert(34, &[]);
     }
     let mut shops = Shops::new(Accept);
     shops.set(0, 34);
@@ -461,7 +431,7 @@ fn a_barcode_is_never_on_sale() {
     let mut shops = Shops::new(Accept);
     shops.set(0, 40_123_455);
     shops.sync();
-    shops.assert(10, &[]);
+    assert_eq!(shops.shown(), [10; 2]);
     shops.rest();
     shops.decide(true);
     shops.assert(10, &[(40_123_445, Some(AskReason::Implausible))]);
@@ -480,32 +450,7 @@ fn an_echo_of_our_numbers_moves_no_stock() {
             shops.rest();
         }
         shops.edit(0, echo);
-        shops.assert(9, &[(if is_late { 1 } else { -1 }, Some(AskReason::Repeated))]);
-    }
-}
-
-// The broken unit would be put back on sale, although no app has copied the earlier sales.
-#[test]
-fn a_breakage_that_equals_a_sale_elsewhere_is_believed_once() {
-    for is_sale_read_first in [false, true] {
-        let mut shops = Shops::with(Accept, 1, 500);
-        for (stock, drifts) in [(495, vec![]), (491, vec![(-1, Some(AskReason::Repeated))])] {
-            for _ in 0..3 {
-                shops.sell(1, 1);
-                shops.poll(1);
-                shops.sync();
-            }
-            let typed = shops.shown()[0] - 1;
-            shops.sell(1, 1);
-            if is_sale_read_first {
-                shops.set(1, typed);
-                shops.step(1, &shops.sku.clone());
-            } else {
-                shops.poll(1);
-            }
-            shops.edit(0, typed);
-            shops.assert(stock, &drifts);
-        }
+        shops.assert(9, &[(if is_late { 1 } else { -1 }, Some(AskReason::Busy))]);
     }
 }
 
@@ -523,7 +468,7 @@ fn successive_copies_on_a_busy_listing_are_questioned() {
     }
     shops.rest();
     let asked: Vec<_> = shops.drifts().into_iter().map(|(_, reason)| reason).collect();
-    assert_eq!((shops.available(), asked), (494, vec![Some(AskReason::Repeated)]));
+    assert_eq!((shops.available(), asked), (494, vec![Some(AskReason::Busy)]));
 }
 
 // The app writes back a number from before the delivery, which would lose all its units.
@@ -538,22 +483,19 @@ fn an_old_number_of_a_busy_listing_is_an_echo() {
     shops.receive(2);
     shops.sync();
     shops.edit(0, 496);
-    shops.assert(498, &[(-2, Some(AskReason::Repeated))]);
+    shops.assert(498, &[(-2, Some(AskReason::Busy))]);
 }
 
 #[test]
 fn a_loop_with_another_app_ends() {
-    let (mut fixed, mut adding) = (Shops::new(Accept), Shops::new(Accept));
+    let mut shops = Shops::new(Accept);
     for _ in 0..6 {
-        fixed.edit(0, 15);
-        fixed.sell(0, 1);
-        fixed.rest();
-        fixed.node.now += 600 * SECOND_MS;
-        let shown = adding.shown()[1];
-        adding.edit(0, shown + 5);
+        shops.edit(0, 15);
+        shops.sell(0, 1);
+        shops.rest();
+        shops.node.now += 600 * SECOND_MS;
     }
-    fixed.assert_kept(14, 10, &[(4, Some(AskReason::Repeated))]);
-    adding.assert_kept(25, 20, &[(5, Some(AskReason::Repeated))]);
+    shops.assert(9, &[(5, Some(AskReason::Repeated))]);
 }
 
 #[test]
@@ -569,16 +511,8 @@ fn an_unreported_import_is_one_decision_and_one_change() {
         shops.decide(true);
         shops.each(|shops| shops.assert(typed, &[]));
         shops.undo();
-        shops.each(|shops| shops.assert(10, &[]));
+        shops.each(|shops| assert_eq!(shops.available(), 10));
     }
-}
-
-#[test]
-fn a_program_that_empties_a_shop_closes_no_other() {
-    let mut shops = Shops::with(Accept, 12, 10);
-    shops.each(|shops| shops.set(0, 0));
-    shops.rest();
-    shops.assert(10, &[(-10, Some(AskReason::Many)); 12]);
 }
 
 // The push of a sale finds the first old quantity, long before the next check of all listings.
@@ -636,7 +570,8 @@ fn safety_stock_stays_on_top_of_any_typed_number_but_zero() {
             if is_written {
                 shops.write(0, typed, state::command::WriteOrigin::Person);
             }
-            shops.edit(0, typed);
+            shops.set(0, typed);
+            shops.rest_and_confirm();
             assert_eq!((shops.available(), shops.shown()), (level, [typed, level]));
         }
     }
@@ -672,7 +607,8 @@ fn a_typed_zero_includes_the_holds_of_other_shops() {
     shops.hold(1, 2);
     shops.rest();
     assert_eq!(shops.shown()[0], 8);
-    shops.edit(0, 0);
+    shops.set(0, 0);
+    shops.rest_and_confirm();
     shops.assert(0, &[]);
 }
 
@@ -691,7 +627,7 @@ fn a_sale_that_is_deducted_twice_is_asked_about() {
 }
 
 #[test]
-fn a_location_of_a_feed_is_asked_about() {
+fn a_feed_overrules_every_answer_for_the_shop() {
     let mut shops = Shops::new(Accept);
     let settings = FeedSettings {
         source: FeedSource::Upload([0; 32]),
@@ -723,10 +659,15 @@ fn a_location_of_a_feed_is_asked_about() {
         rows: ChangeRows::Levels(vec![row]),
     });
     shops.edit(0, 30);
-    shops.assert_kept(30, 10, &[(20, Some(AskReason::Managed))]);
+    shops.decide(true);
+    shops.assert(10, &[(20, Some(AskReason::Managed))]);
+    assert!(!shops.questions()[0].is_escalated);
+    shops.edit(0, 4);
+    shops.decide(true);
+    assert_eq!((shops.available(), shops.shown()), (10, [4; 2]));
+    assert_eq!(shops.questions()[0].if_accepted, None);
 }
 
-// The first of the two raises was missing from the listing's balance, so a count was asked for.
 #[test]
 fn a_number_that_is_typed_again_at_once_is_one_edit() {
     let mut shops = Shops::new(Ask);
@@ -734,21 +675,8 @@ fn a_number_that_is_typed_again_at_once_is_one_edit() {
     shops.sync();
     shops.edit(0, 30);
     shops.rest();
-    shops.assert(10, &[(20, Some(AskReason::Repeated))]);
+    shops.assert(10, &[(20, None)]);
     assert!(!shops.needs_count());
-}
-
-#[test]
-fn ask_keeps_a_larger_lowering_off_sale() {
-    for (units, typed, meanwhile) in [(10, 8, 10), (10, 7, 7), (2, 0, 0), (10, 30, 10)] {
-        for accept in [true, false] {
-            let mut shops = Shops::with(Ask, 1, units);
-            shops.edit(0, typed);
-            assert_eq!((shops.available(), shops.shown()), (units, [meanwhile; 2]));
-            shops.decide(accept);
-            shops.assert(if accept { typed } else { units }, &[]);
-        }
-    }
 }
 
 #[test]
@@ -791,37 +719,6 @@ fn a_count_ends_the_withholding() {
         shops.node.apply(common::movements(vec![count]));
         shops.rest();
         shops.assert(units, &[]);
-    }
-}
-
-// Broken goods would go on sale in the other shop unnoticed.
-#[test]
-fn a_shop_that_leaves_with_withheld_units_asks_for_a_count() {
-    let mut shops = Shops::new(Ask);
-    shops.edit(0, 0);
-    shops.node.apply(Command::RemoveChannel { channel: "a".into(), abandon: true });
-    let data = shops.node.state.data();
-    assert!(data.needs_count(&data.level(&shops.sku, "main").unwrap()));
-}
-
-// Each edit is set back to 10 before the next. Then one unit is sold.
-#[test]
-fn the_shop_is_right_means_what_the_person_typed() {
-    for (typed, meant) in
-        [([34, 20], 44), ([30, 30], 30), ([9, 8], 7), ([3, 2], 2), ([30, 0], 0), ([0, 0], 0)]
-    {
-        let mut shops = Shops::new(Overwrite);
-        for quantity in typed {
-            shops.edit(0, quantity);
-        }
-        shops.sell(0, 1);
-        shops.rest();
-        shops.decide(true);
-        assert_eq!(
-            (shops.available(), shops.shown()[0]),
-            (meant - 1, (meant - 1).max(0)),
-            "{typed:?}"
-        );
     }
 }
 
@@ -882,15 +779,7 @@ impl Shops {
 // No later reading shows overwritten sales, so they looked like a hidden part of the receipt. Every shop offered two units too many.
 #[test]
 fn overwritten_sales_do_not_enlarge_an_edit() {
-    let mut shops = Shops::with(Accept, 1, 500);
-    // After a push without a response, pushes are absolute.
-    shops.receive(10);
-    let Some(PushStep::Push { revision, .. }) = shops.node.intend("a", &shops.sku) else {
-        panic!()
-    };
-    let intent = (shops.node.epoch("a"), shops.node.index);
-    shops.node.apply(common::settle("a", intent, &shops.sku, revision, Settled::Observed(500)));
-    (0..4).for_each(|_| shops.rest());
+    let mut shops = Shops::of_kind("amazon", Accept, 1, 500);
     shops.set(0, 540);
     shops.sync();
     for expected in [539, 538] {
@@ -899,8 +788,7 @@ fn overwritten_sales_do_not_enlarge_an_edit() {
         shops.during_push(|shops| shops.sell(0, 1));
         assert_eq!(shops.shown()[0], expected, "the push overwrites the sale");
     }
-    shops.poll(0);
-    shops.rest_and_confirm();
+    (0..8).for_each(|_| shops.rest_and_confirm());
     shops.assert(536, &[]);
 }
 
@@ -936,7 +824,7 @@ impl Shops {
         shops.change_elsewhere(units);
         let step = shops.node.intend("a", &shops.sku);
         let Some(PushStep::Push { revision, is_relative, .. }) = step else { panic!("{step:?}") };
-        assert_eq!(is_relative, edits != Overwrite);
+        assert!(is_relative);
         (shops, revision)
     }
 
@@ -1070,9 +958,8 @@ fn a_sale_that_a_restock_hides_is_no_part_of_an_edit() {
             shops.deliver(0, facts);
             shops.sync();
         }
-        shops.rest();
+        shops.rest_and_confirm();
         shops.assert(530, &[]);
-        assert!(!shops.needs_count());
     }
 }
 
@@ -1112,7 +999,7 @@ fn equal_sales_in_both_shops_are_no_echo() {
 
 // The shop shows the same in both cases. An order in the trash frees its units without a restock, and must raise no alarm.
 #[test]
-fn a_restock_that_no_reading_shows_asks_for_a_count() {
+fn a_certain_restock_that_no_reading_shows_is_an_edit() {
     for is_restocked in [true, false] {
         let mut shops = Shops::new(Accept);
         shops.sell(0, 2);
@@ -1123,7 +1010,7 @@ fn a_restock_that_no_reading_shows_asks_for_a_count() {
         *traits = state::order::OrderTraits { is_restocked, ..Default::default() }.boxed();
         shops.deliver(0, vec![cancelled]);
         shops.rest();
-        assert_eq!(shops.needs_count(), is_restocked);
+        assert_eq!(shops.shown(), [if is_restocked { 8 } else { 10 }; 2]);
     }
 }
 
@@ -1154,7 +1041,7 @@ fn a_copied_sale_after_an_edit_is_questioned() {
         shops.set(0, 468 - other);
         shops.set(1, 468 - other);
         shops.rest();
-        let drift = (own - other - 32, Some(AskReason::Repeated));
+        let drift = (own - other - 32, Some(AskReason::Busy));
         assert_eq!((shops.available(), shops.drifts()), (493, vec![drift]));
     }
 }

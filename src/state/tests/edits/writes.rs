@@ -104,7 +104,8 @@ fn an_import_that_empties_a_shop_closes_no_other() {
     let mut shops = Shops::with(Accept, 12, 10);
     shops.each(|shops| shops.write(0, 0, Import));
     shops.rest();
-    shops.assert(10, &[(-10, Some(AskReason::Many)); 12]);
+    assert_eq!(shops.drifts(), [(-10, Some(AskReason::Program)); 12]);
+    shops.each(|shops| assert_eq!(shops.shown(), [0, 10]));
 }
 
 #[test]
@@ -124,8 +125,8 @@ fn a_drift_names_the_reported_author() {
 fn a_single_restored_quantity_raises_no_other_shop() {
     for typed in [27, 28] {
         let mut shops = Shops::paired();
-        shops.write(0, 15, App);
-        shops.write(0, 20, App);
+        shops.write(0, 15, Person);
+        shops.write(0, 20, Person);
         shops.rest();
         shops.assert(20, &[]);
         shops.set(0, 27);
@@ -170,7 +171,7 @@ fn a_gap_in_the_log_creates_no_stock() {
     shops.log_write(0, 15, Person);
     shops.poll(0);
     shops.rest();
-    shops.assert(15, &[]);
+    shops.assert_kept(15, 10, &[(5, Some(AskReason::Unlogged))]);
 }
 
 #[test]
@@ -182,8 +183,9 @@ fn an_overflow_of_the_log_creates_no_stock() {
         shops.rest();
         shops
     };
-    after_losing(7).assert(15, &[]);
-    after_losing(13).assert_kept(15, 10, &[(5, Some(AskReason::Unlogged))]);
+    for lost in [7, 13] {
+        after_losing(lost).assert_kept(15, 10, &[(5, Some(AskReason::Unlogged))]);
+    }
 }
 
 // Edits are as small as sales, so that each can hide the other. Reports overtake each other, and repeat.
@@ -238,7 +240,7 @@ fn an_app_that_restores_a_number_each_night_creates_no_stock() {
         shops.rest();
         shops.node.now += DAY_MS;
     }
-    shops.assert_kept(14, 11, &[(3, Some(AskReason::Repeated))]);
+    shops.assert_kept(14, 6, &[(8, Some(AskReason::Unlogged))]);
 }
 
 // Polls go on while the log cannot be read, so its writes can arrive after the decision.
@@ -273,13 +275,12 @@ fn a_sale_right_after_an_increase_lowers_the_shops_once() {
     shops.assert(29, &[]);
 }
 
-// The log only bounds the size that readings have estimated.
 #[test]
 fn an_apps_write_among_sales_is_asked_about() {
     let mut shops = Shops::paired();
     shops.sell(0, 2);
     shops.write(0, 28, App);
     shops.rest();
-    assert_eq!(shops.drifts(), [(20, Some(AskReason::Busy))]);
+    assert_eq!(shops.drifts(), [(20, Some(AskReason::Unlogged))]);
     assert_eq!((shops.available(), shops.shown()), (8, [28, 8]));
 }

@@ -15,10 +15,11 @@
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
+use types::fact::WriteOrigin;
 use types::order::UNKNOWN_UNITS_MAX;
 
-use crate::limits::{LEVEL_MAX, LISTED_WITHIN_MS, UNEXPLAINED_MAX};
-use crate::listing::{Listing, Overlap, Unexplained};
+use crate::limits::{CLOCK_AHEAD_MS, LEVEL_MAX, LISTED_WITHIN_MS, UNEXPLAINED_MAX};
+use crate::listing::{Difference, Listing, Overlap, Unexplained};
 use crate::{Millis, Stamp};
 
 /// The differences that a listing may show without anybody having edited it, oldest first.
@@ -36,6 +37,9 @@ struct ExcusedUnits {
     /// True if the last reading left no difference with this sign. Until then the units do not end, because each new
     /// order explains the difference, and the next reading finds it again.
     is_settled: bool,
+    /// The time of the order. It excuses no earlier reading.
+    #[serde(with = "formats::since_6")]
+    since: Millis,
 }
 
 impl ListingLeeway {
@@ -45,15 +49,17 @@ impl ListingLeeway {
             Some(excused) if is_full => {
                 let units = excused.units.saturating_add(new.units).clamp(-LEVEL_MAX, LEVEL_MAX);
                 let read_after = excused.read_after.max(new.read_after);
-                *excused = ExcusedUnits { units, read_after, ..new };
+                *excused =
+                    ExcusedUnits { units, read_after, since: excused.since.min(new.since), ..new };
             }
             _ => self.0.extend((new.units != 0).then_some(new)),
         }
     }
 
-    /// The most units with this sign that it excuses.
-    pub(crate) fn covered(&self, sign: i64) -> i64 {
-        self.0.iter().map(|excused| (excused.units * sign).max(0)).sum()
+    /// The most units with this sign that it excuses for a reading at `found_at`.
+    fn covered(&self, sign: i64, found_at: Millis) -> i64 {
+        let earlier = self.0.iter().filter(|excused| excused.since <= found_at);
+        earlier.map(|excused| (excused.units * sign).max(0)).sum()
     }
 
     /// The most units that orders of unknown effect may have taken off sale.
@@ -75,12 +81,12 @@ impl ListingLeeway {
     }
 
     /// Uses up leeway for a difference. Returns false, and uses none, if there is too little.
-    pub(crate) fn take(&mut self, mut units: i64) -> bool {
+    pub(crate) fn take(&mut self, mut units: i64, found_at: Millis) -> bool {
         let sign = units.signum();
-        if self.covered(sign) < units.abs() {
+        if self.covered(sign, found_at) < units.abs() {
             return false;
         }
-        for excused in &mut self.0 {
+        for excused in self.0.iter_mut().filter(|excused| excused.since <= found_at) {
             let taken = sign * (excused.units * sign).clamp(0, units.abs());
             excused.units -= taken;
             units -= taken;
@@ -91,11 +97,13 @@ impl ListingLeeway {
 }
 
 impl Listing {
-    /// Records that an order may have changed the quantity by up to `units`, and has the listing read.
-    pub fn may_have_moved(&mut self, units: i64, lag: Millis, stamp: Stamp) {
+    /// Records that an order may have changed the quantity by up to `units` from the time `at`, and has the listing read.
+    pub fn may_have_moved(&mut self, units: i64, at: Millis, lag: Millis, stamp: Stamp) {
         self.forget_relisted(-units);
         let (read_after, until) = (stamp.index, stamp.now + lag);
-        self.discrepancy.leeway.add(ExcusedUnits { units, read_after, until, is_settled: false });
+        let since = if at <= stamp.now { at.saturating_sub(CLOCK_AHEAD_MS) } else { 0 };
+        let excused = ExcusedUnits { units, read_after, until, is_settled: false, since };
+        self.discrepancy.leeway.add(excused);
         self.range.require_reading();
         self.discrepancy.overwrite = None;
     }
@@ -105,7 +113,13 @@ impl Listing {
     pub fn record_absorbed(&mut self, units: i64, now: Millis) {
         let (units, until) = (-units, now + LISTED_WITHIN_MS);
         let is_settled = !self.discrepancy.unexplained.may_drift(units);
-        self.discrepancy.leeway.add(ExcusedUnits { units, read_after: 0, until, is_settled });
+        self.discrepancy.leeway.add(ExcusedUnits {
+            units,
+            read_after: 0,
+            until,
+            is_settled,
+            since: 0,
+        });
     }
 
     /// The quantity that pushes and known orders alone would have left. A reading changes it only by units that it absorbs.
@@ -121,7 +135,8 @@ impl Listing {
     /// `intent`. `pushed` is the change that a confirmed push made.
     ///
     /// Units are *absorbed* if they fit the expected range although orders predicted otherwise.
-    /// Example: a listing shows 10, an order of 2 arrives, and a reading still finds 10.
+    /// Example: a listing shows 10, an order of 2 arrives, and a reading still finds 10. Returns the
+    /// absorbed sales that an earlier number includes.
     pub fn balance(
         &mut self,
         before: &Self,
@@ -129,7 +144,7 @@ impl Listing {
         pushed: Option<i64>,
         intent: u64,
         now: Millis,
-    ) {
+    ) -> i64 {
         self.discrepancy.leeway.0.retain(|excused| !excused.is_settled || now < excused.until);
         let quantities = self.explained_quantity().zip(before.explained_quantity());
         let absorbed = quantities.map_or(0, |(new, old)| new - old - pushed.unwrap_or(0));
@@ -141,6 +156,9 @@ impl Listing {
         let is_certain = lost.is_none() && before.range.unanswered().is_none();
         let is_ambiguous = !is_certain && absorbed != 0 && Some(absorbed) != lost;
         let unseen = self.note_reading(before, read, if is_certain { absorbed } else { 0 }, now);
+        let earlier = &mut self.discrepancy.earlier_sales;
+        let included = unseen.clamp(0, *earlier);
+        *earlier = (*earlier - included).min(self.range.open().sold);
         if unseen < 0 {
             // The restock that the reading lacks may have been made, and be a part of an edit or hide a sale.
             self.discrepancy.mark_overlap(Overlap::Inexact, 0);
@@ -148,7 +166,7 @@ impl Listing {
             self.record_absorbed(unseen + hidden, now);
         } else if !before.range.is_crossed() {
             // An overwritten sale never lowers the listing, so its leeway would only excuse an edit.
-            self.record_absorbed(unseen, now);
+            self.record_absorbed(unseen - included, now);
         }
         self.range.end_crossing();
         if is_ambiguous {
@@ -170,29 +188,31 @@ impl Listing {
             excused.is_settled =
                 !self.range.must_read() && !self.discrepancy.unexplained.may_drift(excused.units);
         }
+        included
     }
 
-    /// Drops the `ended` differences that orders may have caused. Leeway that covers only a part makes them inexact.
+    /// Drops the `ended` differences that orders may have caused. Leeway that covers only a part makes the others inexact.
     pub fn excuse_ended(&mut self, ended: &mut Unexplained) {
-        for units in [-ended.missing(), ended.drifting() + ended.missing()] {
-            let sign = units.signum();
-            if units != 0 && self.excuse(units) {
-                ended.retain(|found| found.units.signum() != sign);
-            } else if self.discrepancy.leeway.covered(sign) > 0 {
-                ended.edits_mut().for_each(|found| found.note.overlap = Overlap::Inexact);
-            }
+        let has_leeway = |found: &Difference| {
+            self.discrepancy.leeway.covered(found.units.signum(), found.since) > 0
+        };
+        for found in ended.edits_mut().filter(|found| has_leeway(found)) {
+            found.note.overlap = Overlap::Inexact;
         }
+        ended.retain(|found| !self.excuse(found.units, found.since));
     }
 
-    /// Returns true if orders may have caused a surplus that still waits.
+    /// Returns true if orders may have caused a difference that still waits.
     #[must_use]
-    pub fn may_excuse(&self, units: i64) -> bool {
-        units.abs() <= self.discrepancy.leeway.covered(units.signum())
+    pub fn may_excuse(&self, found: &Difference) -> bool {
+        found.units.abs() <= self.discrepancy.leeway.covered(found.units.signum(), found.since)
     }
 
-    /// Returns true if orders may have caused a difference whose wait has ended. Their leeway is then used up.
-    pub fn excuse(&mut self, units: i64) -> bool {
-        let is_excused = !self.discrepancy.uncounted && self.discrepancy.leeway.take(units);
+    /// Returns true if orders may have caused the difference of a reading at `found_at`. Their leeway is then used up.
+    pub fn excuse(&mut self, units: i64, found_at: Millis) -> bool {
+        let is_excused = !self.discrepancy.uncounted
+            && self.author(found_at) != Some(WriteOrigin::Person)
+            && self.discrepancy.leeway.take(units, found_at);
         self.discrepancy.overwrite.take_if(|_| is_excused);
         is_excused
     }

@@ -51,6 +51,8 @@ pub struct Discrepancy {
     sold_count: Option<SoldCount>,
     /// The last quantity that became a count.
     pub counted: Option<Counted>,
+    /// Open sales from before that count, or before the surplus in question. Those that no reading finds gone were in its number.
+    pub earlier_sales: i64,
     /// The last write that the shop reported.
     pub written: Option<Written>,
 }
@@ -66,6 +68,7 @@ impl Discrepancy {
             count_note: record.count_note,
             leeway: take(&mut record.leeway).into_owned(),
             counted: record.counted,
+            earlier_sales: record.earlier_sales,
             written: record.written,
             sold_count: record.sold_count,
         }
@@ -132,7 +135,7 @@ impl Discrepancy {
     }
 
     pub(super) fn use_leeway(&mut self, units: i64) {
-        self.leeway.take(units);
+        self.leeway.take(units, Millis::MAX);
     }
 }
 

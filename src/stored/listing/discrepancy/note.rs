@@ -50,8 +50,6 @@ pub struct EditNote {
 pub struct Counted {
     /// The id of the change that holds the adjustment.
     pub change: u64,
-    /// The units of the adjustment that no late order has replaced.
-    pub units: i64,
     /// The quantity.
     pub shown: Option<i64>,
     /// When a reading found it.
@@ -153,7 +151,10 @@ impl Listing {
         let range = &before.range;
         let overlap = if range.is_crossed() || range.unanswered().is_some() {
             Overlap::Inexact
-        } else if now < range.busy_at() + QUIET_AFTER_MS || before.is_lowering() {
+        } else if now < range.busy_at() + QUIET_AFTER_MS
+            || range.late().is_some()
+            || before.is_lowering()
+        {
             Overlap::Busy
         } else {
             Overlap::Quiet

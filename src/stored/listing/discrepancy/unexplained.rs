@@ -336,7 +336,8 @@ impl Unexplained {
                 found.units -= part.units;
                 units -= taken;
                 if evidence == Evidence::Restock {
-                    // The listing is no longer empty.
+                    // The listing shows a newer number, and is no longer empty.
+                    found.note.shown = found.note.shown.map(|shown| shown + taken);
                     found.note.offset = 0;
                 }
                 ended.push(part);
@@ -404,7 +405,7 @@ impl Unexplained {
     }
 
     /// Keeps the matching differences of a list that has ended.
-    pub fn retain(&mut self, is_kept: impl Fn(&Difference) -> bool) {
+    pub fn retain(&mut self, is_kept: impl FnMut(&Difference) -> bool) {
         self.0.retain(is_kept);
     }
 }
