@@ -33,7 +33,7 @@ KEY = base64.b64decode(os.environ["ADAPTER_SECRET"].removeprefix("whsec_"))
 WEBHOOKS = os.environ["ADAPTER_WEBHOOKS"]
 PORT, DATABASE, PRODUCTS = int(sys.argv[1]), sys.argv[2], [word.partition("=") for word in sys.argv[3:]]
 PAGE = 100
-ORDERS = "SELECT id, changed, sku, quantity, fulfilled, returned FROM orders"
+ORDERS = "SELECT id, changed, placed, sku, quantity, fulfilled, returned FROM orders"
 # The effect of one unit on an order's quantity, fulfilled and returned, and on the units for sale.
 CHANGES = {"/ship": (0, 1, 0, 0), "/void": (0, -1, 0, 0), "/cancel": (-1, 0, 0, 1), "/refund": (0, 0, 1, 1)}
 BODY_BYTES_MAX = 1 << 20
@@ -106,9 +106,10 @@ def find_listings(shop, condition, value):
 
 def delivery(order):
     """The event for any change: the whole order as it is now."""
-    number, changed, sku, quantity, fulfilled, returned = order
+    number, changed, placed, sku, quantity, fulfilled, returned = order
     lines = [{"id": "1", "sku": sku, "quantity": quantity, "fulfilled": fulfilled, "returned": returned}]
-    return {"type": "order.updated", "timestamp": changed, "data": {"order": str(number), "lines": lines}}
+    data = {"order": str(number), "placed_at": placed, "lines": lines}
+    return {"type": "order.updated", "timestamp": changed, "data": data}
 
 
 def ask(request):
@@ -147,8 +148,9 @@ def buy(shop, basket):
     take = "UPDATE products SET units = units - ? WHERE sku = ? AND units >= ?"
     if quantity < 1 or not shop.execute(take, (quantity, sku, quantity)).rowcount:
         return {"error": "there are not so many"}
-    order = "INSERT INTO orders (sku, quantity, changed) VALUES (?, ?, ?)"
-    number = shop.execute(order, (sku, quantity, timestamp())).lastrowid
+    order = "INSERT INTO orders (sku, quantity, placed, changed) VALUES (?, ?, ?, ?)"
+    now = timestamp()
+    number = shop.execute(order, (sku, quantity, now, now)).lastrowid
     is_refused = PAIRING and not may_sell(number, sku, quantity)
     if not is_refused and basket.get("pays", True):
         return {"order": number}
@@ -165,7 +167,7 @@ def change_order(shop, effect, request):
     order, units = shop.execute(f"{ORDERS} WHERE id = ?", (request["order"],)).fetchone(), int(request["quantity"])
     if not order:
         return {"error": "there is no such order"}
-    number, changed, sku, *totals = order
+    number, changed, _, sku, *totals = order
     quantity, fulfilled, returned, restocked = (total + units * sign for total, sign in zip([*totals, 0], effect))
     if units < 1 or not returned <= fulfilled <= quantity:
         return {"error": "the order does not have these units"}
@@ -244,7 +246,7 @@ with database() as new:
     new.execute("CREATE TABLE IF NOT EXISTS products (sku TEXT PRIMARY KEY, units INTEGER NOT NULL DEFAULT 0)")
     new.execute("CREATE TABLE IF NOT EXISTS orders (id INTEGER PRIMARY KEY AUTOINCREMENT, sku TEXT NOT NULL,"
                 " quantity INTEGER NOT NULL, fulfilled INTEGER NOT NULL DEFAULT 0, returned INTEGER NOT NULL DEFAULT 0,"
-                " changed TEXT NOT NULL, told INTEGER NOT NULL DEFAULT 0)")
+                " placed TEXT NOT NULL, changed TEXT NOT NULL, told INTEGER NOT NULL DEFAULT 0)")
     new.executemany("INSERT OR IGNORE INTO products VALUES (?, ?)", [(sku, int(units or 0)) for sku, _, units in PRODUCTS])
 threading.Thread(target=tell_orders, daemon=True).start()
 threading.Thread(target=send_status, daemon=True).start()

@@ -15,3 +15,9 @@ pub fn utc(text: &str) -> Result<u64, String> {
     let zoned = civil.to_zoned(jiff::tz::TimeZone::UTC).map_err(|error| error.to_string())?;
     Ok(u64::try_from(zoned.timestamp().as_millisecond()).unwrap_or(0))
 }
+
+/// Reads when an order was placed; 0 if unknown. The order is recorded without it, so an odd value is no error.
+#[must_use]
+pub fn placed(field: &serde_json::Value) -> u64 {
+    field.as_str().and_then(|text| rfc3339(text).ok()).unwrap_or(0)
+}

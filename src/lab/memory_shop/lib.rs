@@ -18,8 +18,6 @@ const LINE: &str = "1";
 pub struct MemoryShop {
     /// True if the shop rejects a write that expects another quantity than it shows.
     pub compares: bool,
-    /// True if its snapshots say when an order was created.
-    pub dates_orders: bool,
     shown: BTreeMap<String, i64>,
     orders: Vec<ShopOrder>,
 }
@@ -29,7 +27,7 @@ pub struct MemoryShop {
 pub struct ShopOrder {
     /// The time of the last change, by the shop's clock.
     pub version: Millis,
-    /// The time of its creation; 0 if the shop does not report that.
+    /// The time of its creation.
     placed: Millis,
     sku: String,
     quantity: i64,
@@ -129,9 +127,13 @@ impl MemoryShop {
     /// Sells units, even more than it shows. Returns the webhook.
     pub fn sell(&mut self, sku: &str, quantity: i64, now: Millis) -> Fact {
         self.add(sku, -quantity);
-        let placed = if self.dates_orders { now } else { 0 };
-        let order =
-            ShopOrder { version: now, placed, sku: sku.into(), quantity, ..ShopOrder::default() };
+        let order = ShopOrder {
+            version: now,
+            placed: now,
+            sku: sku.into(),
+            quantity,
+            ..ShopOrder::default()
+        };
         let webhook = snapshot(self.orders.len(), &order);
         self.orders.push(order);
         webhook

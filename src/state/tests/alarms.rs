@@ -15,8 +15,6 @@ use crate::common::told::drifts;
 use crate::common::{self, Node, START, cases, policy, request};
 
 const KINDS: [&str; 6] = ["amazon", "ebay", "generic", "shopify", "walmart", "woocommerce"];
-/// The kinds whose parsers report when an order was created.
-const DATED_KINDS: [&str; 2] = ["shopify", "woocommerce"];
 const SHOP: &str = "shop";
 const OPENING: i64 = 500;
 
@@ -83,8 +81,7 @@ impl World {
     fn new(kind: &'static str, skus: usize) -> Self {
         let node = Node { now: START, ..Node::default() };
         let (sku, webhooks, call) = Default::default();
-        let mut shop = MemoryShop::new(kind == "shopify");
-        shop.dates_orders = DATED_KINDS.contains(&kind);
+        let shop = MemoryShop::new(kind == "shopify");
         let mut world =
             Self { node, kind, sku, skus: Vec::new(), shop, webhooks, call, was_asked: false };
         let definition = Definition::new(kind, "main");
@@ -280,7 +277,7 @@ proptest! {
 // The order's first snapshot is newer than the reading that found its unit missing. Only its creation time connects the two.
 #[test]
 fn a_sale_that_is_first_listed_as_shipped_is_no_edit() {
-    for kind in DATED_KINDS {
+    for kind in KINDS {
         let mut world = World::accepting_edits(kind);
         let sale = [Event::Reconcile, Event::Sell(1), Event::Wait(10), Event::Ship(0)];
         for event in sale.into_iter().chain([Event::Adjust(1)]) {

@@ -165,7 +165,8 @@ struct OrderChange {
 #[serde(rename_all = "PascalCase")]
 struct Summary {
     order_status: String,
-    purchase_date: Option<Value>,
+    #[serde(default)]
+    purchase_date: Value,
     fulfillment_type: Option<String>,
     #[serde(deserialize_with = "json::lines")]
     order_items: Vec<Item>,
@@ -228,12 +229,15 @@ fn order(payload: &Value, version: u64) -> Result<ParseResult, String> {
     let assigned =
         (!units.is_empty()).then(|| Fact::Assigned { order: order.clone(), version, units });
     let odd = odd.fact(&order)?;
+    let placed = time::placed(&summary.purchase_date);
     // An order whose status changes to shipped has shipped just now.
-    let traits = match cause.as_deref() {
+    let history = match cause.as_deref() {
         None | Some("OrderStatusChange") => None,
-        Some(_) => history(summary.purchase_date.as_ref(), version, &lines),
+        Some(_) => history(placed, version, &lines),
     };
-    let traits = with_sizes(traits, &lines, items.iter().map(|item| &item.quantity));
+    let sizes = sizes(&lines, items.iter().map(|item| &item.quantity));
+    let traits =
+        OrderTraits { placed, history, cancelled: sizes, ..OrderTraits::default() }.boxed();
     let reason = cancelled.then(|| Fact::ReasonOmitted { order: order.clone(), version });
     let image = Fact::Image { order, version, whole: false, lines, traits };
     Ok(ParseResult::Facts(
@@ -243,27 +247,20 @@ fn order(payload: &Value, version: u64) -> Result<ParseResult, String> {
 
 /// Marks a shipped order that the first poll may have left out. The state takes it for history only if it has never seen the
 /// order, and the order is older than the channel's connection or than a month.
-fn history(placed: Option<&Value>, version: u64, lines: &[LineImage]) -> Option<Box<OrderTraits>> {
-    let happened = time::rfc3339(placed?.as_str()?).ok()?;
+fn history(placed: u64, version: u64, lines: &[LineImage]) -> Option<History> {
     let is_shipped = lines.iter().all(|line| line.fulfilled == line.quantity)
         && lines.iter().any(|line| line.fulfilled > 0);
-    let signs = History { happened, imported: version, is_certain: false };
-    let history = (is_shipped && version.saturating_sub(happened) > DAY_MS).then_some(signs);
-    OrderTraits { history, ..OrderTraits::default() }.boxed()
+    let signs = History { happened: placed, imported: version, is_certain: false };
+    (is_shipped && placed > 0 && version.saturating_sub(placed) > DAY_MS).then_some(signs)
 }
 
-/// Adds the units that wholly cancelled lines once had. `ordered` has the ordered quantity of each line.
-fn with_sizes<'a>(
-    mut traits: Option<Box<OrderTraits>>,
-    lines: &[LineImage],
-    ordered: impl Iterator<Item = &'a Scalar>,
-) -> Option<Box<OrderTraits>> {
-    for (line, ordered) in lines.iter().zip(ordered) {
-        if let (0, Ok(units @ 1..)) = (line.quantity, ordered.units()) {
-            traits.get_or_insert_default().cancelled.push((line.id.clone(), units));
-        }
-    }
-    traits
+/// The units that wholly cancelled lines once had, where Amazon still says so. `ordered` has the ordered quantity of each line.
+fn sizes<'a>(lines: &[LineImage], ordered: impl Iterator<Item = &'a Scalar>) -> Vec<(String, i64)> {
+    let size = |(line, ordered): (&LineImage, &Scalar)| match (line.quantity, ordered.units()) {
+        (0, Ok(units @ 1..)) => Some((line.id.clone(), units)),
+        _ => None,
+    };
+    lines.iter().zip(ordered).filter_map(size).collect()
 }
 
 /// The number of units that an item needs from stock, and how many of them were shipped. Shipped units stay gone,

@@ -7,9 +7,9 @@ use channels::{ParseResult, reasons, time};
 use serde::Deserialize;
 use serde_json::Value;
 use types::fact::Fact;
-use types::order::LineImage;
+use types::order::{ImagePrecision, LineImage, OrderTraits};
 
-use super::{counts, history, is_cancelled, with_sizes};
+use super::{counts, history, is_cancelled, sizes};
 
 /// The value of `includedData` in requests. Without `FULFILLMENT`, an answer does not say who ships an order, nor
 /// that the order was cancelled. Without `CANCELLATION`, it does not say that an item was.
@@ -43,7 +43,8 @@ pub fn order(body: &[u8]) -> Result<PolledRecord, String> {
 struct Order {
     #[serde(rename = "orderId")]
     id: Scalar,
-    created_time: Option<Value>,
+    #[serde(default)]
+    created_time: Value,
     last_updated_time: String,
     fulfillment: Option<OrderFulfillment>,
     #[serde(rename = "orderItems", deserialize_with = "json::lines")]
@@ -152,13 +153,18 @@ fn interpret(order: &Value) -> Result<ParseResult, String> {
     let mut line = |item: &Item| odd.take(&item.order_item_id.text(), item.image(cancelled));
     let read = order.items.iter().filter_map(|item| Some((line(item)?, &item.quantity_ordered)));
     let (lines, ordered): (Vec<LineImage>, Vec<&Scalar>) = read.unzip();
-    let traits = history(order.created_time.as_ref(), version, &lines);
-    let mut traits = with_sizes(traits, &lines, ordered.into_iter());
     let is_open =
         matches!(fulfillment.fulfillment_status.as_str(), "UNSHIPPED" | "PARTIALLY_SHIPPED");
-    if is_open && order.items.iter().all(|item| item.unexplained_units() == Some(0)) {
-        traits.get_or_insert_default().precision.exact_fulfilled = true;
+    let is_exact = is_open && order.items.iter().all(|item| item.unexplained_units() == Some(0));
+    let placed = time::placed(&order.created_time);
+    let traits = OrderTraits {
+        placed,
+        history: history(placed, version, &lines),
+        cancelled: sizes(&lines, ordered.into_iter()),
+        precision: ImagePrecision::of_shipments(is_exact),
+        ..OrderTraits::default()
     }
+    .boxed();
     let id = order.id.id("an orderId")?;
     let image = Fact::Image { order: id.clone(), version, whole: false, lines, traits };
     let unfound = order.items.iter().filter_map(|item| item.unfound(cancelled)).collect();

@@ -39,6 +39,8 @@ pub fn order(body: &[u8]) -> Result<PolledRecord, String> {
 struct Order {
     #[serde(rename = "orderId")]
     id: Scalar,
+    #[serde(rename = "creationDate", default)]
+    created: Value,
     #[serde(rename = "lastModifiedDate")]
     modified: String,
     #[serde(rename = "orderPaymentStatus")]
@@ -119,8 +121,10 @@ fn interpret(order: &Value) -> Result<ParseResult, String> {
         !is_void(line) && matches!(line.fulfillment.as_deref(), Some("NOT_STARTED" | "FULFILLED"))
     };
     let precision = ImagePrecision::of_shipments(order.lines.iter().all(is_exact));
+    let placed = time::placed(&order.created);
     let traits =
-        OrderTraits { cancelled: sizes.collect(), precision, ..OrderTraits::default() }.boxed();
+        OrderTraits { placed, cancelled: sizes.collect(), precision, ..OrderTraits::default() }
+            .boxed();
     let image = Fact::Image { order: id.clone(), version, whole: odd.is_empty(), lines, traits };
     let reason = cancelled.and_then(|cancel| cancel.reason(&id, version, &order.lines));
     Ok(reasons::append(odd.add_to(&id, Ok(ParseResult::Facts(vec![image])))?, reason))

@@ -232,6 +232,8 @@ impl Envelope {
             key: Option<Scalar>,
             copy_of: Option<Original>,
             #[serde(default)]
+            placed_at: Value,
+            #[serde(default)]
             reason: Value,
         }
         #[derive(Deserialize)]
@@ -268,9 +270,9 @@ impl Envelope {
         let mut originals = Originals::default();
         data.copy_of.iter().for_each(|original| originals.add(&original.channel, &original.order));
         let key = data.key.map(|key| order_key(&key.text()));
+        let (placed, originals) = (time::placed(&data.placed_at), originals.0);
         let traits =
-            OrderTraits { key, originals: originals.0, precision, ..OrderTraits::default() }
-                .boxed();
+            OrderTraits { placed, key, originals, precision, ..OrderTraits::default() }.boxed();
         let whole = is_complete && odd.is_empty();
         let odd = odd.fact(&order)?;
         Ok(std::iter::once(Fact::Image { order, version, whole, lines, traits })

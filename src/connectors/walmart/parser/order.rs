@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use channels::json::{self, Scalar};
 use channels::{ParseResult, time};
+use serde_json::Value;
 use types::fact::Fact;
 use types::order::{LineImage, OrderTraits};
 
@@ -45,7 +46,8 @@ impl Line {
 
 /// Converts the lines that leave the seller's stock to images, one for each version, oldest first. No image is whole,
 /// because lines are never removed but cancelled. Parts of a line that are reported separately are added up.
-pub(super) fn images(order: &str, lines: Vec<Line>) -> Result<ParseResult, String> {
+/// `date` is the order's `orderDate`.
+pub(super) fn images(order: &str, date: &Value, lines: Vec<Line>) -> Result<ParseResult, String> {
     json::check_lines(lines.len())?;
     let mut merged: BTreeMap<String, Line> = BTreeMap::new();
     for line in lines {
@@ -69,8 +71,9 @@ pub(super) fn images(order: &str, lines: Vec<Line>) -> Result<ParseResult, Strin
         }
         lines.push(line.image());
     }
+    let placed = json::shaped(date).and_then(|date| time_ms(&date)).unwrap_or(0);
     let image = |(version, (lines, traits))| {
-        let (order, traits) = (order.to_string(), OrderTraits::boxed(traits));
+        let (order, traits) = (order.to_string(), OrderTraits { placed, ..traits }.boxed());
         Fact::Image { order, version, whole: false, lines, traits }
     };
     if versions.is_empty() {

@@ -54,6 +54,8 @@ pub fn order(body: &[u8]) -> Result<PolledRecord, String> {
 struct Order {
     #[serde(rename = "purchaseOrderId")]
     id: Scalar,
+    #[serde(rename = "orderDate", default)]
+    date: Value,
     #[serde(rename = "orderLines")]
     lines: OrderLines,
     #[serde(rename = "shipNode")]
@@ -132,7 +134,7 @@ fn interpret(order: &Value) -> Result<ParseResult, String> {
     let id = order.id.id("purchaseOrderId")?;
     let place = ship_node.and_then(|node| node.id.as_ref()).map(|id| id.id("shipNode")).transpose();
     let assigned = place?.and_then(|place| assigned(&id, &place, &lines));
-    let mut parse_result = odd.add_to(&id, images(&id, lines))?;
+    let mut parse_result = odd.add_to(&id, images(&id, &order.date, lines))?;
     if let ParseResult::Facts(facts) = &mut parse_result {
         facts.extend(assigned);
         facts.extend(out_of_stock(&id, &order.lines.list));

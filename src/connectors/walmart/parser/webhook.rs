@@ -14,6 +14,8 @@ use super::order::{Line, images, is_sellers, time_ms};
 struct Order {
     #[serde(rename = "purchaseOrderId")]
     id: Scalar,
+    #[serde(rename = "orderDate", default)]
+    date: Value,
     #[serde(rename = "shipNodeType")]
     ship_node_type: Option<String>,
     #[serde(rename = "orderLines", deserialize_with = "json::lines")]
@@ -54,7 +56,7 @@ pub(super) fn order(source: &Source, payload: &Value) -> Result<ParseResult, Str
     let lines = lines
         .filter_map(|line| odd.take_part(&line.line_number.text(), line.line(source)))
         .collect();
-    odd.add_to(&id, images(&id, lines))
+    odd.add_to(&id, images(&id, &order.date, lines))
 }
 
 /// A new order. Only the API says which ship node ships it.

@@ -236,8 +236,8 @@ fn image(shop: &GenericShop, order: &ShopOrder) -> Value {
     };
     let lines: Vec<Value> = order.lines.iter().map(line).collect();
     let id = order.id.to_string();
-    let mut image =
-        json!({"order": id, "version": order.modified_ms, "whole": true, "lines": lines});
+    let mut image = json!({"order": id, "version": order.modified_ms, "placed_at": utc_time(order.created_ms),
+            "whole": true, "lines": lines});
     if order.out_of_stock
         && let Some(fields) = image.as_object_mut()
     {

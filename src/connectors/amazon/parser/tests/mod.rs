@@ -376,7 +376,7 @@ proptest! {
         prop_assert_eq!(omitted.is_some(), status.0 == "Canceled");
         // Only the API gives the open units too, and so can void a shipment.
         if let (Fact::Image { traits, .. }, "UNSHIPPED" | "PARTIALLY_SHIPPED") = (&mut notified[0], status.1) {
-            prop_assert!(traits.is_none());
+            prop_assert!(traits.as_ref().is_some_and(|traits| !traits.precision.exact_fulfilled));
             traits.get_or_insert_default().precision.exact_fulfilled = true;
         }
         let by_notification = ParseResult::Facts(notified);
@@ -416,6 +416,7 @@ fn a_change_of_status_is_never_history() {
         });
         message["Payload"]["OrderChangeNotification"]["OrderChangeType"] = cause.into();
         let image = facts(of_queue(&message).understood).remove(0);
-        assert_eq!(matches!(image, Fact::Image { traits: Some(_), .. }), is_marked, "{cause}");
+        let Fact::Image { traits: Some(traits), .. } = image else { panic!("{image:?}") };
+        assert_eq!(traits.history.is_some(), is_marked, "{cause}");
     }
 }
