@@ -202,7 +202,8 @@ impl Engine {
             }
             if unbooked > 0 && !is_before && !is_pending {
                 let booking = context.movement(id, line, MovementKind::Adjustment, unbooked);
-                let movement = NewMovement { occurred: Some(version), ..booking };
+                let ordered_at = (traits.placed > 0).then_some(traits.placed);
+                let movement = NewMovement { occurred: Some(version), ordered_at, ..booking };
                 let size = traits.cancelled_units(&image.id);
                 self.add_unrecorded_sale(work, movement, if is_new { size } else { None });
             }

@@ -104,6 +104,7 @@ impl Engine {
         let adjustment = edit.adjustment(self.data.held_before(id, edit));
         if answer == Answer::Reject {
             self.keep_answer(work, id, work.effects.movements.len());
+            self.release_edit(id);
         } else {
             self.adjust_to_edit(work, id, edit, adjustment)?;
             let change = work.stamp.index;
@@ -125,6 +126,25 @@ impl Engine {
             self.put_edit(work, &other, left);
         }
         Ok(())
+    }
+
+    /// Returns the missing units of an edit to sale, because its channel overwrites edits. A person may still accept it.
+    pub(super) fn overwrite(&mut self, work: &mut Work, id: &ListingId, edit: Edit) {
+        self.release_edit(id);
+        for (other, newer) in self.data.after_answer(id, edit, false) {
+            if newer.units != 0 {
+                self.put_edit(work, &other, newer);
+            }
+        }
+        self.put_edit(work, id, Edit { withheld: 0, ..edit });
+    }
+
+    /// Notes on the other listings that the withheld units of this one return to sale.
+    fn release_edit(&mut self, id: &ListingId) {
+        let released = self.data.withheld(&id.key, &id.sku);
+        for other in self.data.same_stock(id).into_iter().filter(|other| other != id) {
+            self.change_listing(&other, |listing| listing.allow_for_release(released));
+        }
     }
 
     /// Adjusts the stock so that a listing shows the number of its edit, as a change that can be undone.

@@ -91,7 +91,7 @@ impl Engine {
         let channel_state = channel_state
             .filter(|channel| channel.definition.pushes && !channel.is_before(occurred));
         let Some(lag) = channel_state.and_then(late_by) else { return };
-        let placed = movement.ordered_at.unwrap_or(occurred);
+        let placed = movement.ordered_at.unwrap_or(0);
         for (id, units) in self.moved_by(channel, movement) {
             let edit = self.data.settled_edit(&id);
             let explains = self.change_listing(&id, |listing| {

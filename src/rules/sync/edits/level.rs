@@ -5,7 +5,7 @@
 
 use crate::allocation::Exposures;
 use crate::limits::LEVEL_MAX;
-use crate::listing::{Difference, Listing, ListingId};
+use crate::listing::{Difference, Listing, ListingId, Overlap};
 use crate::machine::data::Data;
 use crate::sync::drift::Edit;
 
@@ -78,6 +78,10 @@ impl Data {
         let (target, expected) = (own + listing.held(), shown - found.units);
         found.note.is_capped = own == self.shown_at_level(id, listing, LEVEL_MAX);
         found.note.lowered = (target - expected.max(0)).max(0);
+        if expected > target {
+            // A lowering is due, and an app may have copied its sale first.
+            found.note.overlap = found.note.overlap.max(Overlap::Busy);
+        }
         let units = standing + found.units;
         let withheld = self.withheld_of_stock(id) - self.withheld(&id.key, sku);
         if found.units > 0 && shown == target - withheld && self.is_raise_due(id)

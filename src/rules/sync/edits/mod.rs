@@ -44,8 +44,7 @@ impl Engine {
         complete_version: u64,
     ) {
         let Some(sku) = line.sku.as_ref() else { return };
-        let (implied, moved) = (line.implied(complete_version), line.moved);
-        if implied.cancelled <= moved.cancelled && implied.returned <= moved.returned {
+        if line.implied(complete_version).net() == line.moved.net() {
             return;
         }
         if let [id] = &self.meant(channel, sku, &line.location, line.listing.as_deref())[..] {
@@ -139,9 +138,6 @@ impl Engine {
             if matches!(edit.reason, Some(AskReason::Many | AskReason::Repeated)) {
                 edit.kept = edit.kept.min(0);
             }
-            if mode == EditMode::Overwrite && proves_no_sale {
-                edit.withheld = before.withheld.min(edit.withheld);
-            }
         } else {
             // An uncounted listing is never set back. An ERP's difference of the other sign has brought units back.
             let adds = listing.discrepancy.is_uncounted() || (before.units < 0) != (units < 0);
@@ -150,6 +146,9 @@ impl Engine {
         }
         self.confirm_writer(id.channel(), &listing);
         self.put_edit(work, id, edit);
+        if is_edited && mode == EditMode::Overwrite && proves_no_sale {
+            self.overwrite(work, id, edit);
+        }
         let is_believed =
             mode == EditMode::Accept && edit.reason.is_none() && is_edited && !is_leaving;
         if is_believed && self.answer(work, id, Answer::ByChannel).is_ok() {

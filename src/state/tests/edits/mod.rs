@@ -302,9 +302,10 @@ fn an_order_without_units_hides_no_earlier_edit() {
         shops.set(0, typed);
         shops.sync();
         shops.node.now += 2 * SECOND_MS;
-        let mut order = image("cart", shops.node.now, &[("1", Some("P-0"), 0)]);
+        let placed = shops.node.now;
+        let mut order = image("cart", placed, &[("1", Some("P-0"), 0)]);
         let Fact::Image { traits, .. } = &mut order else { unreachable!() };
-        *traits = state::order::OrderTraits { is_pending, ..Default::default() }.boxed();
+        *traits = state::order::OrderTraits { is_pending, placed, ..Default::default() }.boxed();
         shops.deliver(0, vec![order]);
         shops.rest();
         shops.assert(typed, &[]);
@@ -352,6 +353,7 @@ fn only_an_earlier_order_replaces_an_accepted_edit() {
     shops.poll(0);
     assert_eq!(shops.available(), 4);
     shops.deliver(0, late);
+    shops.sync();
     assert_eq!(shops.available(), 4);
     shops.rest();
     shops.assert(4, &[]);
@@ -450,7 +452,9 @@ fn an_echo_of_our_numbers_moves_no_stock() {
             shops.rest();
         }
         shops.edit(0, echo);
-        shops.assert(9, &[(if is_late { 1 } else { -1 }, Some(AskReason::Busy))]);
+        assert_eq!(shops.drifts(), [(if is_late { 1 } else { -1 }, Some(AskReason::Busy))]);
+        shops.decide(false);
+        shops.assert(9, &[]);
     }
 }
 
@@ -483,7 +487,7 @@ fn an_old_number_of_a_busy_listing_is_an_echo() {
     shops.receive(2);
     shops.sync();
     shops.edit(0, 496);
-    shops.assert(498, &[(-2, Some(AskReason::Busy))]);
+    assert_eq!((shops.available(), shops.drifts()), (498, vec![(-2, Some(AskReason::Busy))]));
 }
 
 #[test]

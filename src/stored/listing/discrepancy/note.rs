@@ -89,7 +89,7 @@ impl Listing {
     /// The author of a difference that was found at a time, if the shop reported a write around then.
     #[must_use]
     pub fn author(&self, found_at: Millis) -> Option<WriteOrigin> {
-        let written = self.discrepancy.written?;
+        let written = self.discrepancy.written.filter(|write| !write.is_counted)?;
         (written.at.abs_diff(found_at) < QUIET_AFTER_MS).then_some(written.origin)
     }
 
@@ -123,6 +123,15 @@ impl Listing {
         }
     }
 
+    /// Keeps the numbers of the waiting edits, although `released` units for which the listing was lowered return to sale.
+    pub fn allow_for_release(&mut self, released: i64) {
+        for found in self.discrepancy.unexplained.edits_mut() {
+            let told = found.note.lowered.min(released);
+            found.note.lowered -= told;
+            found.note.offset -= told;
+        }
+    }
+
     /// Notes an order that moved `units` at the time `at` of the shop's clock.
     pub(crate) fn note_order(&mut self, units: i64, at: Millis, is_crossed: bool) {
         let overlap = if is_crossed { Overlap::Inexact } else { Overlap::Busy };
@@ -151,10 +160,7 @@ impl Listing {
         let range = &before.range;
         let overlap = if range.is_crossed() || range.unanswered().is_some() {
             Overlap::Inexact
-        } else if now < range.busy_at() + QUIET_AFTER_MS
-            || range.late().is_some()
-            || before.is_lowering()
-        {
+        } else if now < range.busy_at() + QUIET_AFTER_MS || range.late().is_some() {
             Overlap::Busy
         } else {
             Overlap::Quiet
@@ -175,9 +181,5 @@ impl Listing {
             }
         }
         unseen
-    }
-
-    fn is_lowering(&self) -> bool {
-        self.push.in_flight().is_some_and(|push| push.quantity < push.from)
     }
 }

@@ -257,7 +257,10 @@ impl Listing {
 
     /// Records that the channel applied the push and shows its quantity.
     pub fn confirm(&mut self, push: InFlight, stamp: Stamp) {
-        self.range.confirm(push, stamp.now);
+        self.range.confirm(push.quantity, stamp.now);
+        if push.quantity < push.from && self.discrepancy.unexplained().surplus().is_none() {
+            self.range.mark_busy(stamp.now);
+        }
         self.push.overwrites_until = self.push.overwrites_until.min(stamp.now);
         if push.fed {
             // The urgent lane may have read the listing before the feed set it, so that reading

@@ -22,8 +22,8 @@ pub(super) mod unseen;
 pub(super) mod unsure;
 
 use crate::listing::{
-    CommittedUnits, CountNote, InFlight, LatePushRange, Listing, ListingRecord, LostDifference,
-    OpenUnits, Unanswered, UnseenSales, UnsureSales,
+    CommittedUnits, CountNote, LatePushRange, Listing, ListingRecord, LostDifference, OpenUnits,
+    Unanswered, UnseenSales, UnsureSales,
 };
 use crate::{Millis, Stamp, limits};
 
@@ -202,6 +202,10 @@ impl ExpectedRange {
         self.is_restock_certain = true;
     }
 
+    pub(super) const fn mark_busy(&mut self, now: Millis) {
+        self.busy_at = now;
+    }
+
     /// Forgets what was known about open units that a reading has closed.
     pub(super) const fn end_crossing(&mut self) {
         self.is_crossed &= !self.open.is_empty();
@@ -241,11 +245,8 @@ impl ExpectedRange {
     }
 
     /// Records that the channel applied a push. Only the orders that arrived since its request stay open.
-    pub(super) fn confirm(&mut self, push: InFlight, now: Millis) {
-        if push.quantity < push.from {
-            self.busy_at = now;
-        }
-        self.shown = Some(push.quantity);
+    pub(super) fn confirm(&mut self, quantity: i64, now: Millis) {
+        self.shown = Some(quantity);
         self.open = self.since_request;
         self.unsure.read(0, 0);
         self.must_read = !self.open.is_empty() || self.unsure.open() > 0;
@@ -270,7 +271,7 @@ impl Listing {
     }
 
     /// The quantity that the listing shows if the channel has counted all open units. `None` if
-    /// there are no open units, or if anything else is uncertain.
+    /// no order has arrived since it was known, or if anything else is uncertain.
     #[must_use]
     pub fn by_orders(&self) -> Option<i64> {
         self.by_orders_after_lag().filter(|_| self.range.unanswered.is_none())
@@ -287,7 +288,9 @@ impl Listing {
         let is_uncertain =
             self.range.unanswered.is_some_and(|push| !push.is_read || push.has_feed())
                 || self.range.unsure.open() != 0;
-        if self.range.open.is_empty() || lacks_count || is_uncertain {
+        // An order that only explained missing units is checked by the push.
+        let has_orders = !self.range.open.is_empty() || self.known_at() < self.range.busy_at;
+        if !has_orders || lacks_count || is_uncertain {
             return None;
         }
         Some((self.range.shown? - self.range.open.sold + self.range.open.restocked).max(0))
