@@ -139,11 +139,13 @@ impl Engine {
         self.put_edit(work, id, Edit { withheld: 0, ..edit });
     }
 
-    /// Notes on the other listings that the withheld units of this one return to sale.
+    /// Notes on the waiting edits that the withheld units of a listing return to sale.
     fn release_edit(&mut self, id: &ListingId) {
         let released = self.data.withheld(&id.key, &id.sku);
-        for other in self.data.same_stock(id).into_iter().filter(|other| other != id) {
-            self.change_listing(&other, |listing| listing.allow_for_release(released));
+        for other in self.data.same_stock(id) {
+            self.change_listing(&other, |listing| {
+                listing.allow_for_release(released, other == *id)
+            });
         }
     }
 
@@ -206,8 +208,9 @@ impl Engine {
         }
         self.change_listing(id, |listing| {
             listing.discrepancy.clear_overwrite();
-            if edit.kept <= 0 && adjustment > 0 {
-                listing.allow_for_count(adjustment, true);
+            // Later differences are on top of an edit that stands.
+            if edit.kept == edit.withheld {
+                listing.allow_for_count(adjustment, false);
             }
         });
         Ok(())

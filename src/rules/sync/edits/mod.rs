@@ -112,7 +112,7 @@ impl Engine {
         let mode = self.data.edit_mode(id.channel());
         self.change_listing(id, |listing| {
             listing.hold_transferred(&mut ended, mode == EditMode::Accept);
-            listing.excuse_ended(&mut ended);
+            listing.excuse_ended(&mut ended, work.stamp.now);
         });
         let channel = self.data.channels.get(id.channel());
         let Some((channel, listing)) = channel.zip(self.data.listing_at(id)) else { return };

@@ -17,7 +17,7 @@ const LOG_KEEP_MS: Millis = 3 * DAY_MS;
 /// The difference from `old` to `new`.
 fn difference(old: i64, new: i64, since: Millis) -> Difference {
     let mut found = Difference { units: new - old, since, ..Difference::default() };
-    found.note.shown = Some(new);
+    (found.note.shown, found.note.is_kept) = (Some(new), true);
     found
 }
 

@@ -68,16 +68,15 @@ impl ListingLeeway {
         of_orders.map(|excused| (-excused.units).max(0)).sum()
     }
 
-    /// Ends the leeway of up to `max` absorbed sales, and returns their number.
-    fn take_absorbed_sales(&mut self, max: i64) -> i64 {
-        let mut taken = 0;
-        for excused in self.0.iter_mut().filter(|excused| excused.read_after == 0) {
-            let units = (-excused.units).clamp(0, max - taken);
-            excused.units += units;
-            taken += units;
+    /// Uses up the leeway of absorbed units for as many `units` as it covers, and returns the rest.
+    fn offset(&mut self, mut units: i64) -> i64 {
+        for excused in self.0.iter_mut().rev().filter(|excused| excused.read_after == 0) {
+            let taken = units.clamp(excused.units.min(0), excused.units.max(0));
+            excused.units -= taken;
+            units -= taken;
         }
         self.0.retain(|excused| excused.units != 0);
-        taken
+        units
     }
 
     /// Uses up leeway for a difference. Returns false, and uses none, if there is too little.
@@ -162,11 +161,11 @@ impl Listing {
         if unseen < 0 {
             // The restock that the reading lacks may have been made, and be a part of an edit or hide a sale.
             self.discrepancy.mark_overlap(Overlap::Inexact, 0);
-            let hidden = self.discrepancy.leeway.take_absorbed_sales(-unseen);
-            self.record_absorbed(unseen + hidden, now);
-        } else if !before.range.is_crossed() {
-            // An overwritten sale never lowers the listing, so its leeway would only excuse an edit.
-            self.record_absorbed(unseen - included, now);
+        }
+        // An overwritten sale never lowers the listing, so its leeway would only excuse an edit.
+        if unseen < 0 || !before.range.is_crossed() {
+            let rest = self.discrepancy.leeway.offset(unseen - included);
+            self.record_absorbed(rest, now);
         }
         self.range.end_crossing();
         if is_ambiguous {
@@ -191,15 +190,30 @@ impl Listing {
         included
     }
 
-    /// Drops the `ended` differences that orders may have caused. Leeway that covers only a part makes the others inexact.
-    pub fn excuse_ended(&mut self, ended: &mut Unexplained) {
-        let has_leeway = |found: &Difference| {
-            self.discrepancy.leeway.covered(found.units.signum(), found.since) > 0
-        };
-        for found in ended.edits_mut().filter(|found| has_leeway(found)) {
-            found.note.overlap = Overlap::Inexact;
+    /// Takes the units that orders may have caused off the `ended` differences. Any leeway or open unit makes the rest inexact.
+    pub fn excuse_ended(&mut self, ended: &mut Unexplained, now: Millis) {
+        if self.discrepancy.uncounted {
+            return;
         }
-        ended.retain(|found| !self.excuse(found.units, found.since));
+        for found in ended.edits_mut() {
+            let mut leeway = self.discrepancy.leeway.0.iter();
+            let has_leeway = leeway.any(|excused| excused.since <= found.since);
+            if has_leeway || !self.range.open().is_empty() {
+                found.note.overlap = Overlap::Inexact;
+            }
+            if !has_leeway || self.author(found.since) == Some(WriteOrigin::Person) {
+                continue;
+            }
+            found.units = self.discrepancy.leeway.offset(found.units);
+            if (1..=self.missing().min(UNKNOWN_UNITS_MAX)).contains(&found.units) {
+                // Readings have split a sale and a restock in the wrong place.
+                self.record_absorbed(core::mem::take(&mut found.units), now);
+            }
+            if self.excuse(found.units, found.since) {
+                found.units = 0;
+            }
+        }
+        ended.retain(|found| found.units != 0);
     }
 
     /// Returns true if orders may have caused a difference that still waits.

@@ -124,8 +124,14 @@ impl Listing {
     }
 
     /// Keeps the numbers of the waiting edits, although `released` units for which the listing was lowered return to sale.
-    pub fn allow_for_release(&mut self, released: i64) {
-        for found in self.discrepancy.unexplained.edits_mut() {
+    /// If they are its own, its next difference followed them.
+    pub fn allow_for_release(&mut self, released: i64, is_own: bool) {
+        let mut edits = self.discrepancy.unexplained.edits_mut();
+        if is_own {
+            edits.next().into_iter().for_each(|found| found.note.offset -= released);
+            return;
+        }
+        for found in edits {
             let told = found.note.lowered.min(released);
             found.note.lowered -= told;
             found.note.offset -= told;
@@ -175,6 +181,9 @@ impl Listing {
             // A first count is a level, so nothing hides a part of it.
             if found.units > 0 && !self.discrepancy.uncounted {
                 let hidden = unseen.clamp(0, note.earlier_sales);
+                if hidden > 0 && range.is_crossed() {
+                    note.overlap = Overlap::Inexact;
+                }
                 note.earlier_sales -= hidden;
                 found.units += hidden;
                 unseen -= hidden;

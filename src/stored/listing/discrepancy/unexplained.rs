@@ -405,7 +405,7 @@ impl Unexplained {
     }
 
     /// Keeps the matching differences of a list that has ended.
-    pub fn retain(&mut self, is_kept: impl FnMut(&Difference) -> bool) {
+    pub fn retain(&mut self, is_kept: impl Fn(&Difference) -> bool) {
         self.0.retain(is_kept);
     }
 }
