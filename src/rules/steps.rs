@@ -90,6 +90,7 @@ impl Engine {
 
     /// Updates what depends on the changed SKUs: shares, stale listings and notices.
     fn update_dependents(&mut self, work: &mut Work) {
+        self.empty_former_places(work);
         let changed: Vec<_> = work.touched.keys().cloned().collect();
         self.follow_catalogues(work, &changed);
         self.work_off_named(work);
@@ -132,6 +133,7 @@ impl Engine {
         }
         if work.walked {
             self.data.end_walk();
+            self.forget_former_places();
         }
         self.follow_connections();
         self.give_notices(work);

@@ -149,19 +149,3 @@ test("an adapter that is added to the config file is switched on", async () => {
   await sees(page, "Quantities are now sent to webshop.");
   assert.deepEqual(await calls(), [true, true]);
 });
-
-test("a former default location is reported, because it keeps selling", async () => {
-  const node = await Node.found();
-  const shop = await Shop.start("shopify", "--items", "1", "--quantity", "9", "--place", "70002");
-  await shop.connect(node);
-  const abandonedAfter = async (settings) => {
-    await node.api("PUT", "/v1/channels/shopify/connection", { settings });
-    const items = (await node.api("GET", "/v1/attention")).groups.flatMap((group) => group.items);
-    return items.filter(({ code }) => code === "place_abandoned").map(({ text }) => text.match(/location (\S+),/)[1]);
-  };
-  const first = (await node.api("GET", "/v1/channels/shopify")).settings.location_id.split("/").at(-1);
-  assert.deepEqual(await abandonedAfter({ "api.location_id": first }), []);
-  assert.deepEqual(await abandonedAfter({ "api.location_id": "70002" }), [first]);
-  assert.deepEqual(await abandonedAfter({ "poll.every": "3s" }), [first]);
-  assert.deepEqual(await abandonedAfter({ "api.location_id": first }), ["70002"]);
-});

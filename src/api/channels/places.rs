@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use axum::extract::State;
 use state::Command;
-use state::channel::Definition;
 use state::limits::{NAME_LEN_MAX, PLACES_MAX};
 
 use crate::http::extract::{Json, Path, Query};
@@ -14,31 +13,6 @@ use crate::{AdminApi, Problem};
 use connectors::kind::IdOf;
 use connectors::places::ListedPlace;
 use model::channels::{ChannelPlaces, PlaceListed, PlacesQuery};
-
-/// The settings of a definition that name its former default places, the latest first.
-const PREVIOUS_KEYS: [&str; 3] = ["former_location_1", "former_location_2", "former_location_3"];
-
-/// The places at which a shop got quantities before its default place was changed.
-pub(crate) fn previous_places(definition: &Definition) -> impl Iterator<Item = &str> {
-    PREVIOUS_KEYS.iter().filter_map(|key| definition.settings.get(*key).map(String::as_str))
-}
-
-/// Records the [`previous_places`] places in a definition that replaces `old`.
-pub(super) fn keep_previous(old: &Definition, new: &mut Definition) {
-    let place_of = |definition: &Definition| {
-        definition
-            .settings
-            .get("location_id")
-            .map(|place| prefixed_id(&definition.kind, IdOf::Place, place))
-    };
-    let own = place_of(new);
-    let left = if old.receives_pushes() && !old.shows_on_hand() { place_of(old) } else { None };
-    let places = left.as_deref().into_iter().chain(previous_places(old));
-    let places = places.filter(|place| Some(*place) != own.as_deref());
-    new.settings.extend(
-        PREVIOUS_KEYS.into_iter().zip(places).map(|(key, place)| (key.into(), place.into())),
-    );
-}
 
 /// The locations of a channel's places. On request, also the places that the channel lists.
 #[utoipa::path(get, path = "/v1/channels/{channel}/places", operation_id = "get_places",

@@ -10,6 +10,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 
+use super::former_places;
 use crate::Reply;
 use crate::channel::{Definition, Reading};
 use crate::limits::CHANNELS_MAX;
@@ -116,9 +117,11 @@ impl Engine {
         let opening_mirrors = known.map(|old| old.opening_mirrors.clone()).unwrap_or_default();
         let backlog = known.map(|old| old.backlog.clone()).unwrap_or_default();
         let linking = linking.or(former.is_none().then_some(LinkMode::Create));
+        let pushed_at = former.filter(|_| is_same_shop).and_then(former_places::pushed_place);
         if let Reply::Rejected(reason) = self.put_channel(work, channel, definition) {
             return Reply::Rejected(reason);
         }
+        self.leave_place(work, channel, pushed_at);
         let read = (stage == Stage::Catalogue).then_some(CatalogueRequest::Read);
         for request in linking.map(CatalogueRequest::Mode).into_iter().chain(read) {
             self.catalogue_request(work, channel, request);

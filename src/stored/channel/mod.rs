@@ -169,6 +169,9 @@ pub struct Places {
     /// Locations that were in one of the channel's sums before a change. Open orders may have units there.
     #[serde(with = "formats::since_3")]
     pub previous: BTreeSet<String>,
+    /// Former default places, until each listing has a leaving one there that sets the quantity to 0.
+    #[serde(with = "formats::since_6")]
+    pub former: BTreeSet<String>,
 }
 
 impl Places {

@@ -6,6 +6,8 @@ use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
 use serde_json::{Value, json};
 use testkit::{Cluster, Node, TOKEN, stockraft, until_true};
 
+use super::connect::{connect, say};
+
 const LISTING: u64 = 8_001;
 const WEBHOOKS: &str = "http://127.0.0.1:1/webhooks/";
 
@@ -242,4 +244,39 @@ async fn an_odoo_ships_from_two_locations() {
     market.shows([4, 2]).await;
     assert_eq!(market.shop.pushes().len(), 0, "Odoo knows all of it");
     market.shutdown().await;
+}
+
+// The former location would keep selling the last quantity that it got.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_former_default_location_is_set_to_zero() {
+    let cluster = Cluster::start(1, |_| {}).await;
+    let node = &cluster.nodes[0];
+    let mut options = crate::support::seller::shop(ShopKind::Shopify, &["MUG"]);
+    (options.endpoint, options.items[0].units) = (None, 9);
+    options.add_place("70002").unwrap();
+    let first = options.location_id;
+    let store = SimulatedShop::start(options).await.unwrap();
+    let more = format!("--set api.location_id={first} --opening shop --live --yes");
+    connect(node, "shop", &store, &more).await.unwrap();
+    let shows = async |expected: [i64; 2]| {
+        until_true(&format!("one listing is left, and {expected:?} are shown"), async || {
+            let sku = node.get("/v1/skus/MUG").await;
+            sku["more_listings"]["shop"].is_null()
+                && ["MUG", "MUG@70002"].map(|mug| store.available(mug)) == expected.map(Some)
+        })
+        .await;
+    };
+    // Another spelling of the same location changes nothing.
+    let respelt =
+        format!("channel connect shop --set api.location_id=gid://shopify/Location/{first}");
+    say(node, &respelt).await.unwrap();
+    store.sell_one("MUG", 1).unwrap();
+    until_true("the sale is recorded", async || node.get("/v1/stock/MUG").await["available"] == 8)
+        .await;
+    shows([8, 9]).await;
+
+    store.set_available("MUG@70002", 8).unwrap();
+    say(node, "channel connect shop --set api.location_id=70002").await.unwrap();
+    shows([0, 8]).await;
+    assert_eq!(node.get("/v1/stock/MUG").await["available"], 8);
 }

@@ -31,7 +31,7 @@ const COMMON_SETTINGS: [(&str, &str); 3] = [
 ];
 /// The settings under "More" that only some kinds have.
 const KIND_SETTINGS: [(&str, &str); 7] = [
-    ("api.location_id", "where quantities are set; a former location keeps selling what it shows"),
+    ("api.location_id", "where quantities are set; those at a former location are set to 0"),
     ("api.sells_online", "false if that location is only for retail"),
     ("api.version", "empty for the default"),
     ("sites", "that also send its webhooks, separated by commas"),
