@@ -181,8 +181,8 @@ impl Ebay {
         let option = self.keeps_sold_out().await;
         let fix = "Check that it is on in the seller's account, under Selling preferences";
         if result.optional("reading the out-of-stock option", option, fix) == Some(false) {
-            result.warn(
-                "the out-of-stock option is off: eBay refuses a quantity of 0, and goes on selling",
+            result.add_error(
+                "the out-of-stock option is off: eBay refuses a quantity of 0, and ends sold-out listings",
                 "Switch it on in the seller's account, under Selling preferences",
             );
         }

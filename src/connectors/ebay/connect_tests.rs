@@ -113,7 +113,8 @@ async fn the_checks_name_each_missing_right_and_setting() {
     let result = examined(&settings, &[("webhook_url", &login.url)]).await;
     let (faults, warnings) = (said(&result, Verdict::Fault), said(&result, Verdict::Warning));
     assert!(scopes[..2].iter().all(|scope| faults.contains(scope)), "{faults}");
-    let limits = [scopes[2], "out-of-stock", "api.alert_email"];
+    assert!(faults.contains("out-of-stock"), "{faults}");
+    let limits = [scopes[2], "api.alert_email"];
     assert!(limits.iter().all(|limit| warnings.contains(limit)), "{warnings}");
 }
 

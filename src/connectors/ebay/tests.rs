@@ -189,7 +189,7 @@ async fn each_row_of_seller_hub_has_its_own_outcome() {
     let expected = [
         "Failed 21919474",
         "Followed read: 7, quantity: 3",
-        "Held out-of-stock",
+        "Confirmed ",
         "Failed selling limit",
         "Failed 20[Style=21]",
         "Failed item number",
@@ -200,7 +200,7 @@ async fn each_row_of_seller_hub_has_its_own_outcome() {
         let (outcome, (kind, reason)) = (format!("{outcome:?}"), expected.split_once(' ').unwrap());
         assert!(outcome.starts_with(kind) && outcome.contains(reason), "{outcome}");
     }
-    assert_eq!(["G2", "G4", "G100"].map(|sku| shop.available(sku).unwrap()), [3, 9, 1]);
+    assert_eq!(["G2", "G3", "G4", "G100"].map(|sku| shop.available(sku).unwrap()), [3, 0, 9, 1]);
     // eBay refuses a token with the status 200. Only one that is not new is replaced.
     shop.expire_tokens();
     let rows = [hub("100", 1, 2)];

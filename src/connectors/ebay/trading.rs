@@ -184,6 +184,19 @@ impl Ebay {
         Ok(succeeded(self.get("GetUserPreferences", &fields).await?)?.keeps_sold_out())
     }
 
+    /// Switches the seller's out-of-stock option on. Returns false if it was on already.
+    ///
+    /// Source: eBay's reference of `SetUserPreferences`.
+    pub(super) async fn start_keeping_sold_out(&self) -> Result<bool, PushError> {
+        if self.keeps_sold_out().await? {
+            return Ok(false);
+        }
+        let fields = element("OutOfStockControlPreference", "true");
+        let call = TradingCall { name: "SetUserPreferences", site: "", fields: &fields };
+        succeeded(self.revise(call).await?)?;
+        Ok(true)
+    }
+
     /// A page of the seller's listings; only of those with these custom labels, if there are any.
     pub(super) async fn list(
         &self,

@@ -7,17 +7,16 @@ use serde_json::json;
 
 use crate::support::seller::{Seller, shop, shows};
 
-// If eBay's refusal of 0 were final, the listing would never get a quantity again.
+// eBay refuses a 0 until the out-of-stock option is on, and would keep selling the last unit.
 #[tokio::test]
-async fn ebay_refuses_zero_without_out_of_stock_control() {
+async fn ebay_stops_at_zero_without_out_of_stock_control() {
     let mut options = shop(ShopKind::Ebay, &["MUG"]);
     options.ebay.out_of_stock_control = false;
     let seller = Seller::open(vec![options], "").await;
     seller.book("receipt", &["MUG"], 1).await;
     shows(&seller.shops[0], &[("MUG", 1)]).await;
     seller.book("adjustment", &["MUG"], -1).await;
-    seller.reports("ebay", "out-of-stock").await;
-    assert_eq!(seller.shops[0].available("MUG"), Some(1));
+    shows(&seller.shops[0], &[("MUG", 0)]).await;
     seller.book("receipt", &["MUG"], 4).await;
     shows(&seller.shops[0], &[("MUG", 4)]).await;
 }

@@ -14,6 +14,7 @@ use channels::json;
 use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use super::{Ebay, EbaySettings};
 use crate::api::{ApiCall, HttpResponse};
@@ -38,6 +39,8 @@ const INVALID_QUANTITY: [u64; 2] = [25_004, 25_709];
 const LEFT_OUT: &str = "eBay's response leaves the item out";
 const NO_ZERO: &str = "eBay refuses a quantity of 0 and goes on selling the listing. Switch on the out-of-stock option \
     in the seller's preferences at eBay, or end the listing there";
+/// The least time between two checks of the out-of-stock option. Each takes a call of the Trading API's daily quota.
+const OPTION_CHECK_EVERY: Duration = Duration::from_mins(10);
 
 /// A client for a seller's inventory.
 pub struct EbayClient {
@@ -45,6 +48,8 @@ pub struct EbayClient {
     rows_max: usize,
     /// True if the last push had listings of Seller Hub.
     is_trading: AtomicBool,
+    /// When the out-of-stock option was last checked.
+    option_checked: parking_lot::Mutex<Option<Instant>>,
 }
 
 #[derive(Deserialize)]
@@ -90,7 +95,56 @@ impl EbayClient {
     }
 
     pub(super) fn of(ebay: Ebay, rows_max: usize) -> Self {
-        Self { ebay, rows_max, is_trading: AtomicBool::new(false) }
+        Self { ebay, rows_max, is_trading: AtomicBool::new(false), option_checked: None.into() }
+    }
+
+    async fn set_rows(
+        &self,
+        rows: &[QuantityRow],
+    ) -> Result<TimedResponse<Vec<RowOutcome>>, PushError> {
+        if rows.iter().any(|row| seller_hub::is_of(&row.place)) {
+            self.set_groups(rows).await
+        } else {
+            compared::set(self, rows).await
+        }
+    }
+
+    /// Switches the out-of-stock option on if eBay has refused a 0, and sends those rows again. Without the option, only
+    /// ending a listing stops its sales, and that loses its item number and sales history.
+    async fn resend_zeros(&self, rows: &[QuantityRow], outcomes: &mut [RowOutcome]) {
+        let is_refused = |(_, (row, outcome)): &(usize, (&QuantityRow, &RowOutcome))| {
+            row.quantity == 0 && matches!(outcome, RowOutcome::Held(_) | RowOutcome::Unclear(_))
+        };
+        let refused = rows.iter().zip(&*outcomes).enumerate().filter(is_refused);
+        let (indexes, zeros): (Vec<usize>, Vec<QuantityRow>) =
+            refused.map(|(index, (row, _))| (index, row.clone())).unzip();
+        if zeros.is_empty() || !self.may_check_option() {
+            return;
+        }
+        // After an error the rows stay refused, with a reason that names the option.
+        if !matches!(self.ebay.start_keeping_sold_out().await, Ok(true)) {
+            return;
+        }
+        let resent = match self.set_rows(&zeros).await {
+            Ok(response) => response.value,
+            Err(PushError::Unknown(_)) => vec![RowOutcome::Unknown; zeros.len()],
+            Err(_) => return,
+        };
+        for (index, new) in indexes.into_iter().zip(resent) {
+            // A row that was partly accepted must be read before it counts as set.
+            if let Some(old @ RowOutcome::Held(_)) = outcomes.get_mut(index) {
+                *old = new;
+            }
+        }
+    }
+
+    fn may_check_option(&self) -> bool {
+        let mut checked = self.option_checked.lock();
+        let is_due = checked.is_none_or(|at| at.elapsed() >= OPTION_CHECK_EVERY);
+        if is_due {
+            *checked = Some(Instant::now());
+        }
+        is_due
     }
 
     /// Sets rows of both APIs in groups, each right after its own reading. An error of the first group is that of the
@@ -235,7 +289,9 @@ impl QuantityApi for EbayClient {
     ) -> Result<TimedResponse<Vec<RowOutcome>>, PushError> {
         let is_trading = rows.iter().any(|row| seller_hub::is_of(&row.place));
         self.is_trading.store(is_trading, Ordering::Relaxed);
-        if is_trading { self.set_groups(rows).await } else { compared::set(self, rows).await }
+        let mut response = self.set_rows(rows).await?;
+        self.resend_zeros(rows, &mut response.value).await;
+        Ok(response)
     }
 
     async fn read(

@@ -67,6 +67,10 @@ pub(super) fn answer(
             let is_on = seller.options.ebay.out_of_stock_control;
             Ok(format!("<OutOfStockControlPreference>{is_on}</OutOfStockControlPreference>"))
         }
+        "SetUserPreferences" if text(&body, "OutOfStockControlPreference") == "true" => {
+            seller.options.ebay.out_of_stock_control = true;
+            Ok(format!("<Version>{}</Version>", call.header(headers[1]).unwrap_or_default()))
+        }
         "GetItem" => {
             book.push_log.counts.reads += 1;
             let number = text(&body, "ItemID").parse().ok();
