@@ -17,9 +17,10 @@ pub fn is_out_of_stock(reason: &Value) -> bool {
 }
 
 /// The fact that these units were cancelled for lack of stock, by line id; `None` without any.
+///
+/// A line has 0 units if the response no longer shows how many were cancelled. The stored order then tells.
 #[must_use]
-pub fn out_of_stock(order: &str, version: u64, mut lines: Vec<(String, i64)>) -> Option<Fact> {
-    lines.retain(|(_, units)| *units > 0);
+pub fn out_of_stock(order: &str, version: u64, lines: Vec<(String, i64)>) -> Option<Fact> {
     (!lines.is_empty()).then(|| Fact::OutOfStock { order: order.into(), version, lines })
 }
 

@@ -150,7 +150,8 @@ pub enum Fact<T = String> {
         order: String,
         /// When they were cancelled, by the channel's clock.
         version: u64,
-        /// All such units so far, by line id. If it is empty, all cancelled units of the order are meant.
+        /// All such units so far, by line id. If it is empty, all cancelled units of the order are meant. With 0 units, all
+        /// cancelled units of that line are.
         lines: Vec<(String, i64)>,
     },
     /// The shop reports who changed a quantity. In a poll, it must precede [`Fact::Looked`].

@@ -7,6 +7,7 @@ mod costs;
 mod json;
 mod listings;
 mod managed;
+mod marketplace_orders;
 mod odoo_and_generic;
 mod order_ends;
 mod out_of_stock;

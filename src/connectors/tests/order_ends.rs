@@ -145,18 +145,25 @@ pub(super) fn webshop_event(kind: &str, time: &str, data: &Value) -> Told {
 
 /// The state after these deliveries.
 pub(super) fn played(told: &[&Told]) -> State {
+    played_after(Vec::new(), told)
+}
+
+/// The state after up to 3 commands, and then these deliveries.
+pub(super) fn played_after(setup: Vec<Command>, told: &[&Told]) -> State {
     let mut state = State::current();
     let kinds = [
         ("store", "shopify"),
         ("woo", "woocommerce"),
         ("amazon", "amazon"),
         ("webshop", "generic"),
+        ("ebay", "ebay"),
+        ("walmart", "walmart"),
     ];
     let channels = kinds.map(|(name, kind)| Command::PutChannel {
         name: name.into(),
         definition: Definition { fetches: false, ..Definition::new(kind, "main") },
     });
-    for (index, command) in (1..).zip(channels) {
+    for (index, command) in (1..).zip(channels.into_iter().chain(setup)) {
         state.apply(Stamp { index, now: START_MS }, command);
     }
     for (n, (channel, facts)) in (1_u8..).zip(told) {

@@ -136,6 +136,29 @@ fn another_reason_or_a_failed_fetch_frees_the_units() {
     }
 }
 
+// Amazon may report 0 as the ordered quantity of a cancelled item.
+#[test]
+fn units_stay_off_sale_whatever_quantity_the_response_shows() {
+    let cancelled = |status: &str, [ordered, open]: [i64; 2]| -> Told {
+        let line = json!({ "orderItemId": "5", "quantityOrdered": ordered, "product": { "sellerSku": "MUG" },
+            "fulfillment": { "quantityFulfilled": 0, "quantityUnfulfilled": open },
+            "cancellation": { "cancellationExecution": { "cancelReason": "NO_INVENTORY" } } });
+        let body = json!({ "order": { "orderId": AMAZON_NUMBER, "lastUpdatedTime": at(2),
+            "fulfillment": { "fulfillmentStatus": status }, "orderItems": [line] } });
+        let record = crate::amazon::parser::poll::order(body.to_string().as_bytes()).unwrap();
+        ("amazon", facts(record.understood))
+    };
+    for (status, units) in [("CANCELLED", [2, 0]), ("CANCELLED", [0, 0]), ("UNSHIPPED", [1, 1])] {
+        let mut ledger = Ledger::with_mugs(5);
+        let cancelled = cancelled(status, units);
+        ledger.hear(&[&marketplace(0, "Unshipped", 0), &cancelled, &cancelled]);
+        assert_eq!(ledger.level("MUG"), (5, 3, true), "{units:?}");
+    }
+    let mut never_seen_open = Ledger::with_mugs(1);
+    never_seen_open.hear(&[&cancelled("CANCELLED", [0, 0])]);
+    assert_eq!(never_seen_open.level("MUG"), (1, 0, true));
+}
+
 // Each would hide real units.
 #[test]
 fn nothing_is_held_after_an_oversell_a_later_count_or_connecting() {

@@ -91,7 +91,8 @@ impl Engine {
             .collect()
     }
 
-    /// Marks the lines that were cancelled for lack of stock, and holds their units.
+    /// Marks the lines that were cancelled for lack of stock, and holds their units. `lines` has the units by line
+    /// id. The stored order supplies those of a line with 0, and of all lines if none is named.
     pub(super) fn out_of_stock(
         &mut self,
         work: &mut Work,
@@ -111,10 +112,13 @@ impl Engine {
             .collect();
         let stated: BTreeMap<&String, i64> = lines.iter().map(|(id, units)| (id, *units)).collect();
         for (id, line) in &mut order.lines {
-            let units = if stated.is_empty() {
-                line.part.as_ref().map_or(line.moved, |part| part.observed).cancelled
-            } else {
-                stated.get(id).copied().unwrap_or(0)
+            let cancelled = line.part.as_ref().map_or(line.moved, |part| part.observed).cancelled;
+            let units = match stated.get(id) {
+                None if stated.is_empty() => cancelled,
+                None => 0,
+                // The report shows only what is left. A line that was never seen open had at least one unit.
+                Some(0) => cancelled.max(i64::from(line.quantity == 0)),
+                Some(units) => *units,
             };
             let (units, known) =
                 (units.min(limits::QUANTITY_MAX), line.unfound.unwrap_or_default());

@@ -109,6 +109,9 @@ impl Engine {
             .collect();
         let mut known = self.open_order(work, &place, version, &named)?;
         let version = version.max(1);
+        if self.is_from_before_polls(cause.channel, &known, traits.placed, version) {
+            known.since = known.since.max(version.saturating_add(limits::LATE_MS + 1));
+        }
         let is_conflict = known.conflicts_with(version, whole, lines, traits.precision);
         let is_tied = traits.precision.unique_version && known.has_version(version, lines);
         let (is_before, is_new) = (known.is_before(version) && !is_tied, known.version() == 0);
@@ -162,6 +165,28 @@ impl Engine {
         // A displaced order that is still open needs a person, so it gets a dead letter.
         let lost = displaced.and_then(|place| self.record_displaced(&place, cause.letter));
         lost.map_or(Ok(()), |reason| Err(NotApplied::Dead(reason)))
+    }
+
+    /// Returns true for the first image of an order that ended before the first poll's reach, and has changed since, as by
+    /// a refund. The image looks like a shipment of today, but its units are in no count.
+    ///
+    /// An order that was open at the connection is known from the first poll, unless it had not changed for weeks. Without
+    /// a poll, the image may well report the shipment itself, and so it counts.
+    fn is_from_before_polls(
+        &self,
+        channel: &str,
+        order: &Order,
+        placed: u64,
+        version: u64,
+    ) -> bool {
+        let is_old = placed > 0
+            && order.is_before(placed)
+            && version.saturating_sub(placed) > limits::HISTORY_AFTER_MS;
+        is_old
+            && order.version() == 0
+            && self.data.channels.get(channel).is_some_and(|channel| {
+                channel.cursor.is_some() && channel.definition.capabilities().omits_shipment_times
+            })
     }
 
     /// Merges the lines of an image into those of its order.

@@ -28,6 +28,8 @@ pub struct Capabilities {
     pub resells_shipped: bool,
     /// An order line of a deleted variant names the variant's product instead.
     pub names_parent_of_deleted: bool,
+    /// Its orders say how many units were shipped or refunded, but not when.
+    pub omits_shipment_times: bool,
     /// The shapes of its order numbers, as digits between hyphens, if it ships orders from its own warehouses.
     pub fulfilled_numbers: &'static [&'static [usize]],
     /// The time after midnight UTC at which its daily quota is renewed.
@@ -47,14 +49,21 @@ impl Capabilities {
             "ebay" => Self {
                 lists_when_paid: true,
                 lists_late: true,
+                omits_shipment_times: true,
                 quota_day_begins_ms: 8 * HOUR_MS,
                 ..none
             },
+            "generic" => Self { omits_shipment_times: true, ..none },
             // Odoo has one database too. But another channel may report its shipments minutes later, and its quantity
             // must not be set back meanwhile.
             "odoo" => Self { shows_on_hand: true, ..none },
             "shopify" => Self { sets_atomically: true, ..none },
-            "walmart" => Self { resells_shipped: true, fulfilled_numbers: &[&[13], &[15]], ..none },
+            "walmart" => Self {
+                resells_shipped: true,
+                omits_shipment_times: true,
+                fulfilled_numbers: &[&[13], &[15]],
+                ..none
+            },
             "woocommerce" => Self {
                 lists_at_once: true,
                 holds_unpaid: true,

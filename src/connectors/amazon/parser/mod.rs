@@ -264,10 +264,13 @@ fn sizes<'a>(lines: &[LineImage], ordered: impl Iterator<Item = &'a Scalar>) -> 
 }
 
 /// The number of units that an item needs from stock, and how many of them were shipped. Shipped units stay gone,
-/// even if the order is cancelled.
+/// even if the order is cancelled, and its ordered quantity is 0 from then on.
 fn counts(ordered: i64, shipped: i64, cancelled: bool) -> (i64, i64) {
-    let fulfilled = shipped.min(ordered);
-    (if cancelled { fulfilled } else { ordered }, fulfilled)
+    match (cancelled, ordered) {
+        (true, 0) => (shipped, shipped),
+        (true, _) => (shipped.min(ordered), shipped.min(ordered)),
+        (false, _) => (ordered, shipped.min(ordered)),
+    }
 }
 
 /// The status is `Canceled` in notifications and in the old orders API, and `CANCELLED` in the new one.

@@ -89,11 +89,11 @@ struct ItemFulfillment {
 }
 
 impl Item {
-    /// Its id and its cancelled units, if the seller lacks them.
+    /// Its id and its cancelled units, if the seller lacks them. Amazon may lower the ordered quantity instead.
     fn unfound(&self, cancelled: bool) -> Option<(String, i64)> {
         let execution = self.cancellation.as_ref()?.cancellation_execution.as_ref()?;
         let line = self.image(cancelled).ok()?;
-        let units = self.quantity_ordered.units().ok()? - line.quantity;
+        let units = (self.quantity_ordered.units().ok()? - line.quantity).max(0);
         reasons::is_out_of_stock(execution.get("cancelReason")?).then_some((line.id, units))
     }
 
@@ -120,7 +120,7 @@ impl Item {
         if self.cancellation.as_ref().is_some_and(executed)
             && let (Some(fulfilled), Some(unfulfilled)) = (fulfilled, unfulfilled)
         {
-            ordered = ordered.min(fulfilled + unfulfilled);
+            ordered = ordered.min(fulfilled + unfulfilled).max(fulfilled);
         }
         let (quantity, fulfilled) = counts(ordered, fulfilled.unwrap_or(0), cancelled);
         let sku = self.product.as_ref().and_then(|product| product.seller_sku.as_deref());

@@ -7,7 +7,7 @@ use channels::{ParseResult, reasons, time};
 use serde::Deserialize;
 use serde_json::Value;
 use types::fact::Fact;
-use types::order::{ImagePrecision, LineImage, OrderTraits};
+use types::order::{ImagePrecision, LineImage, OrderTraits, RemainingUnits};
 
 use super::trading::{Specific, article_id};
 
@@ -61,8 +61,8 @@ struct CancelStatus {
 }
 
 impl CancelStatus {
-    /// The fact about the reason of a cancelled order, if it needs one.
-    fn reason(&self, order: &str, version: u64, lines: &[Line]) -> Option<Fact> {
+    /// The fact about the reason of a cancelled order, if it needs one. `units` has its cancelled lines.
+    fn reason(&self, order: &str, version: u64, units: Vec<(String, i64)>) -> Option<Fact> {
         let Some(requests) = self.requests.as_array().filter(|requests| !requests.is_empty())
         else {
             return Some(Fact::ReasonOmitted { order: order.into(), version });
@@ -72,8 +72,7 @@ impl CancelStatus {
             .find(|request| request.get("cancelReason").is_some_and(reasons::is_out_of_stock))?;
         let requested = request.get("cancelRequestedDate").and_then(Value::as_str);
         let at = requested.and_then(|text| time::rfc3339(text).ok()).unwrap_or(version);
-        let images = lines.iter().filter_map(|line| line.image(false).ok());
-        reasons::out_of_stock(order, at, images.map(|line| (line.id, line.quantity)).collect())
+        reasons::out_of_stock(order, at, units)
     }
 }
 
@@ -96,52 +95,67 @@ fn changed_ms(order: &Value) -> Option<u64> {
     time::rfc3339(order.get("lastModifiedDate")?.as_str()?).ok()
 }
 
-/// Returns the whole order. It needs no units once it is cancelled as a whole or its payment has failed. After a full
-/// refund, the lines that were never begun need none either. A request to cancel or a partial refund moves no stock.
+/// Returns the whole order. Its unshipped lines need no units once it is cancelled as a whole or its payment has failed.
+///
+/// After a full refund they are written off: eBay reports no restock, and the parcel may have left without being marked as
+/// shipped. A request to cancel or a partial refund moves no stock.
 fn interpret(order: &Value) -> Result<ParseResult, String> {
     let order: Order = json::shaped(order)?;
     let version =
         time::rfc3339(&order.modified).map_err(|reason| format!("lastModifiedDate: {reason}"))?;
     json::check_lines(order.lines.len())?;
-    let cancelled = order.cancel.filter(|cancel| cancel.state.as_deref() == Some("CANCELED"));
-    let void = cancelled.is_some() || order.payment.as_deref() == Some("FAILED");
+    let cancel_state = order.cancel.as_ref().and_then(|cancel| cancel.state.as_deref());
+    let is_cancelled = cancel_state == Some("CANCELED");
+    let void = is_cancelled || order.payment.as_deref() == Some("FAILED");
+    let is_void = |line: &&Line| void && !line.is_shipped();
     let mut odd = OddLines::default();
-    let is_refunded = order.payment.as_deref() == Some("FULLY_REFUNDED");
-    let is_void =
-        |line: &Line| void || is_refunded && line.fulfillment.as_deref() == Some("NOT_STARTED");
     let lines = order.lines.iter();
-    let lines =
-        lines.filter_map(|line| odd.take(&line.id.text(), line.image(is_void(line)))).collect();
+    let lines: Vec<LineImage> =
+        lines.filter_map(|line| odd.take(&line.id.text(), line.image(is_void(&line)))).collect();
     let id = order.id.id("orderId")?;
-    let voided = order.lines.iter().filter(|line| is_void(line));
-    let sizes =
-        voided.filter_map(|line| line.image(false).ok()).map(|line| (line.id, line.quantity));
+    let voided = order.lines.iter().filter(is_void).filter_map(|line| line.image(false).ok());
+    let sizes: Vec<(String, i64)> = voided.map(|line| (line.id, line.quantity)).collect();
+    let cancel = order.cancel.as_ref().filter(|_| is_cancelled);
+    let reason = cancel.and_then(|cancel| cancel.reason(&id, version, sizes.clone()));
+    // The refund of a cancellation may come before its end.
+    let is_refunded =
+        order.payment.as_deref() == Some("FULLY_REFUNDED") && cancel_state != Some("IN_PROGRESS");
+    let ended = lines.iter().filter(|line| is_refunded && line.fulfilled < line.quantity);
+    let ended: Vec<_> =
+        ended.map(|line| RemainingUnits { line: line.id.clone(), units: 0 }).collect();
+    let ended =
+        (!ended.is_empty()).then(|| Fact::Remaining { order: id.clone(), version, lines: ended });
     // A line that is marked as not shipped again belongs to no fulfilment, which is the meaning of `NOT_STARTED`.
     let is_exact = |line: &Line| {
-        !is_void(line) && matches!(line.fulfillment.as_deref(), Some("NOT_STARTED" | "FULFILLED"))
+        line.is_shipped() || !void && line.fulfillment.as_deref() == Some("NOT_STARTED")
     };
-    let precision = ImagePrecision::of_shipments(order.lines.iter().all(is_exact));
-    let placed = time::placed(&order.created);
-    let traits =
-        OrderTraits { placed, cancelled: sizes.collect(), precision, ..OrderTraits::default() }
-            .boxed();
+    let traits = OrderTraits {
+        placed: time::placed(&order.created),
+        cancelled: sizes.into_iter().filter(|(_, units)| *units > 0).collect(),
+        precision: ImagePrecision::of_shipments(order.lines.iter().all(is_exact)),
+        ..OrderTraits::default()
+    }
+    .boxed();
     let image = Fact::Image { order: id.clone(), version, whole: odd.is_empty(), lines, traits };
-    let reason = cancelled.and_then(|cancel| cancel.reason(&id, version, &order.lines));
-    Ok(reasons::append(odd.add_to(&id, Ok(ParseResult::Facts(vec![image])))?, reason))
+    let facts = ParseResult::Facts(std::iter::once(image).chain(ended).collect());
+    Ok(reasons::append(odd.add_to(&id, Ok(facts))?, reason))
 }
 
 impl Line {
+    /// If the status is in progress, some units were shipped, but the answer does not say how many.
+    fn is_shipped(&self) -> bool {
+        self.fulfillment.as_deref() == Some("FULFILLED")
+    }
+
     fn image(&self, void: bool) -> Result<LineImage, String> {
         let ordered = self.quantity.units().map_err(|reason| format!("quantity: {reason}"))?;
         let quantity = if void { 0 } else { ordered };
-        // If the status is in progress, some units were shipped, but the answer does not say how many.
-        let shipped = self.fulfillment.as_deref() == Some("FULFILLED");
         Ok(LineImage {
             id: self.id.id("lineItemId")?,
             listing: self.listing()?,
             sku: json::sku(self.sku.as_deref())?,
             quantity,
-            fulfilled: if shipped { quantity } else { 0 },
+            fulfilled: if self.is_shipped() { quantity } else { 0 },
             returned: 0,
         })
     }

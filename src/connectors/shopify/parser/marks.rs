@@ -41,6 +41,11 @@ impl Marks {
         self.cancelled_at.is_string()
     }
 
+    /// When the order was cancelled.
+    pub(super) fn cancelled(&self) -> Option<u64> {
+        ms(&self.cancelled_at)
+    }
+
     /// When the order was cancelled, if that was for lack of stock.
     pub(super) fn out_of_stock_at(&self) -> Option<u64> {
         let is_lack = self.cancel_reason.as_str()?.eq_ignore_ascii_case("inventory");

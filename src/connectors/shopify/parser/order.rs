@@ -118,14 +118,14 @@ impl Order {
             let wanted = line.net_ordered(self.refunds.as_ref().map(|_| removed_units));
             let wanted =
                 if line.item.tracked || wanted.is_ok() { odd.take(&id, wanted) } else { None };
-            let Some(quantity) = wanted else { continue };
-            let units = line.remaining(quantity, removed_units, self.marks.is_cancelled());
+            let Some(wanted) = wanted else { continue };
+            let units = line.remaining(wanted, removed_units, self.marks.is_cancelled());
             remaining.extend(units.map(|units| RemainingUnits { line: id.clone(), units }));
             if line.item.tracked || line.item.variant.is_some() {
                 let lines = if line.item.tracked { &mut lines } else { &mut untracked };
                 let fulfilled = history.map_or(0, |history| self.gone_at_import(line, history));
                 let (listing, sku) = (line.item.listing(), line.item.sku.clone());
-                let fulfilled = fulfilled.min(quantity);
+                let (quantity, fulfilled) = (line.quantity, fulfilled.min(line.quantity));
                 lines.push(LineImage { id, listing, sku, quantity, fulfilled, returned: 0 });
             }
         }
@@ -168,8 +168,9 @@ impl Order {
             facts.extend(fulfillment.fact(self.id)?);
         }
         if !remaining.is_empty() {
-            let order = self.id.to_string();
-            facts.push(Fact::Remaining { order, version: self.version, lines: remaining });
+            // A later change of an order that was cancelled before the connection must not write it off again.
+            let version = self.marks.cancelled().unwrap_or(self.version);
+            facts.push(Fact::Remaining { order: self.id.to_string(), version, lines: remaining });
         }
         if !assigned.is_empty() {
             let order = self.id.to_string();
@@ -197,8 +198,9 @@ impl Order {
         let lines = self.lines.iter().filter_map(|line| {
             let id = line.item.line;
             let removed = known.get(&id).copied().unwrap_or_default();
-            let ordered = line.net_ordered(self.refunds.as_ref().map(|_| removed)).ok()?;
-            Some((id.to_string(), ordered - removed.shipped - ended.get(&id).copied().unwrap_or(0)))
+            let ordered = json::quantity(line.quantity).ok()?;
+            let open = ordered - removed.shipped - ended.get(&id).copied().unwrap_or(0);
+            (open > 0).then(|| (id.to_string(), open))
         });
         channels::reasons::out_of_stock(&self.id.to_string(), at, lines.collect())
     }
@@ -281,7 +283,7 @@ impl Item {
 impl Line {
     /// The ordered units without those that an edit took out. Units were edited out if they are missing from the
     /// current quantity and no refund explains them. Shipped units cannot be among them, because only a return takes
-    /// those out.
+    /// those out. Only a refund says that units were restocked, so these are written off.
     fn net_ordered(&self, removed_units: Option<RemovedUnits>) -> Result<i64, String> {
         let quantity = json::quantity(self.quantity)?;
         let (Some(current), Some(removed_units)) = (self.current, removed_units) else {
@@ -297,8 +299,7 @@ impl Line {
     }
 
     /// The units that will still be shipped, if the image, the refunds and the shipments do not tell: the order is
-    /// cancelled, a refund without a restock may be of shipped units or of others, or a line that no image has any more
-    /// was edited.
+    /// cancelled, a refund without a restock may be of shipped units or of others, or the line was edited.
     fn remaining(
         &self,
         net_ordered: i64,
@@ -306,7 +307,7 @@ impl Line {
         is_cancelled: bool,
     ) -> Option<i64> {
         let owed = (net_ordered - removed_units.shipped - removed_units.cancelled).max(0);
-        let is_edited = !self.item.tracked && net_ordered < self.quantity;
+        let is_edited = net_ordered < self.quantity;
         if is_cancelled {
             return (owed > 0 || is_edited).then_some(0);
         }

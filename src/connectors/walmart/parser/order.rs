@@ -44,9 +44,9 @@ impl Line {
     }
 }
 
-/// Converts the lines that leave the seller's stock to images, one for each version, oldest first. No image is whole,
-/// because lines are never removed but cancelled. Parts of a line that are reported separately are added up.
-/// `date` is the order's `orderDate`.
+/// Converts the lines that leave the seller's stock to images, one for each version, newest first: the first image of an
+/// old order marks all up to its version as past. No image is whole, because lines are never removed but cancelled. Parts of a
+/// line that are reported separately are added up. `date` is the order's `orderDate`.
 pub(super) fn images(order: &str, date: &Value, lines: Vec<Line>) -> Result<ParseResult, String> {
     json::check_lines(lines.len())?;
     let mut merged: BTreeMap<String, Line> = BTreeMap::new();
@@ -79,7 +79,7 @@ pub(super) fn images(order: &str, date: &Value, lines: Vec<Line>) -> Result<Pars
     if versions.is_empty() {
         return Ok(ParseResult::Ignored("none of its lines leaves the seller's stock".into()));
     }
-    Ok(ParseResult::Facts(versions.into_iter().map(image).collect()))
+    Ok(ParseResult::Facts(versions.into_iter().rev().map(image).collect()))
 }
 
 /// Returns true if the goods leave the seller's own stock. Walmart's warehouses (`WFSFulfilled`) and those of third

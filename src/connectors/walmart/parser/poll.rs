@@ -147,7 +147,9 @@ fn out_of_stock(order: &str, lines: &[OrderLine]) -> Option<Fact> {
     let (mut unfound, mut version) = (BTreeMap::<String, i64>::new(), 0);
     for line in lines {
         let parts = line.statuses.list.iter().filter(|part| reasons::is_out_of_stock(&part.reason));
-        if let Some(read) = line.with_parts(parts).ok().filter(|read| read.cancelled > 0) {
+        let is_named = parts.clone().next().is_some();
+        let is_cancelled = |read: &Line| read.cancelled > 0 || is_named && read.ordered == 0;
+        if let Some(read) = line.with_parts(parts).ok().filter(is_cancelled) {
             version = read.version.max(version);
             *unfound.entry(read.id).or_default() += read.cancelled.min(read.ordered);
         }

@@ -98,6 +98,9 @@ pub(super) fn interpret(value: &Value, settings: &OrderSettings) -> Result<Parse
         order.lines(value, status);
     let has_returns = lines.iter().any(|line| line.returned > 0);
     let was_completed = status == "completed" || order.date_completed_gmt.is_some();
+    // `left` cannot date the shipment of a line with returns, so an old order would be deducted again.
+    let is_undated = has_returns && order.date_completed_gmt.is_some();
+    let may_be_history = status == "completed" && !is_reduced || is_undated;
     let traits = OrderTraits {
         placed: time_of(&order.date_created_gmt).unwrap_or(0),
         key: Some(order_key(order.key.as_str().unwrap_or_default())),
@@ -107,7 +110,7 @@ pub(super) fn interpret(value: &Value, settings: &OrderSettings) -> Result<Parse
             _ if stage_of(status) == Stage::Holds => OrderStatus::Awaited,
             _ => OrderStatus::Plain,
         },
-        history: if status == "completed" && !is_reduced { order.history(version) } else { None },
+        history: if may_be_history { order.history(version) } else { None },
         originals: order.originals(settings),
         name: order_name(&order.number, &order.id.to_string()),
         is_pending: stage_of(status) == Stage::Before,
@@ -248,8 +251,8 @@ impl Order {
         (!unpaid.lines.is_empty()).then_some(Fact::Held(unpaid))
     }
 
-    /// When the units left, for a completed order that took none of the shop's stock, as an import leaves it. An old
-    /// order that is paid or completed now is no history.
+    /// When the units left, for a completed order that has returns, or that took none of the shop's stock, as an import
+    /// leaves it. An old order that is paid or completed now is no history.
     fn history(&self, version: u64) -> Option<History> {
         let completed = self.date_completed_gmt.as_deref().and_then(|text| time::utc(text).ok());
         let created =

@@ -113,8 +113,8 @@ fn change(sim: &Sim, world: &mut World, m: usize, dice: &mut Random) {
     let (kind, wanted) = (dice.below(4), 1 + dice.below(2).cast_signed());
     let (open, away) = (line.unshipped(), line.fulfilled - line.returned);
     let (how, units) = match kind {
-        3 if open > 0 => (UnitsChange::Edited, 1),
         _ if order.removals() >= REMOVALS_MAX => return,
+        3 if open > 0 => (UnitsChange::Edited, 1),
         // A refund takes shipped units if there are enough of them.
         0 if wanted.min(open) > away => (UnitsChange::Cancelled, wanted.min(open)),
         0 | 2 if away > 0 => (UnitsChange::Returned, wanted.min(away)),

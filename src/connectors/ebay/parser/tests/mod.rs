@@ -143,7 +143,7 @@ fn only_what_is_cancelled_or_unpaid_wants_nothing() {
     assert_eq!(wanted(state("CANCELED"), "FULLY_REFUNDED"), 0);
     assert_eq!(wanted(state("NONE_REQUESTED"), "FAILED"), 0);
     assert_eq!(wanted(state("IN_PROGRESS"), "PAID"), 2);
-    assert_eq!(wanted(state("NONE_REQUESTED"), "FULLY_REFUNDED"), 0);
+    assert_eq!(wanted(state("NONE_REQUESTED"), "FULLY_REFUNDED"), 2);
     assert_eq!(wanted(state("NONE_REQUESTED"), "PARTIALLY_REFUNDED"), 2);
     assert_eq!(wanted(state("NONE_REQUESTED"), "PENDING"), 2);
     assert_eq!(wanted(Value::Null, "PAID"), 2);
@@ -315,6 +315,9 @@ proptest! {
             let omitted = of_page.pop_if(|fact| matches!(fact, Fact::ReasonOmitted { .. }));
             prop_assert_eq!(omitted.is_some(), CANCELLED[state.1] == "CANCELED");
             prop_assert_eq!(&facts(said(&rendered(&state, second, true))), &of_page);
+            let written_off = of_page.pop_if(|fact| matches!(fact, Fact::Remaining { .. }));
+            let is_refunded = PAID[state.2] == "FULLY_REFUNDED" && CANCELLED[state.1] == "NONE_REQUESTED";
+            prop_assert_eq!(written_off.is_some(), is_refunded && state.0 != [2; 3]);
             let [Fact::Image { order, version, whole: true, lines, traits }] = &of_page[..] else {
                 panic!("{of_page:?}")
             };
@@ -323,7 +326,7 @@ proptest! {
             prop_assert_eq!(page.newest_ms, Some(*version));
             let void = CANCELLED[state.1] == "CANCELED" || PAID[state.2] == "FAILED";
             for ((n, line), shipped) in (1..).zip(lines).zip(state.0) {
-                let void = void || PAID[state.2] == "FULLY_REFUNDED" && SHIPPED[shipped] == "NOT_STARTED";
+                let void = void && SHIPPED[shipped] != "FULFILLED";
                 prop_assert_eq!(line.quantity, if void { 0 } else { n });
                 let size = (line.id.clone(), n);
                 prop_assert_eq!(traits.as_ref().is_some_and(|traits| traits.cancelled.contains(&size)), void);

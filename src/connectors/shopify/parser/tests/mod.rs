@@ -175,10 +175,20 @@ fn a_cancellation_without_a_restock_frees_nothing() {
     assert_eq!(removals(&facts), [("11001", 2, Removal::NoRestock)]);
 }
 
-// An edit creates no refund. If the image did not shrink, the units that it removed would stay sold for ever. But
-// units in a refund must not shrink the image too.
+/// The units of the first line that will still be shipped, if the facts say so. The image must keep all ordered units.
+fn remaining(order: &Value) -> Option<i64> {
+    let facts = facts(said("orders/updated", order));
+    assert_eq!(image(&facts)[0].quantity, order["line_items"][0]["quantity"]);
+    facts.iter().find_map(|fact| match fact {
+        Fact::Remaining { lines, .. } => Some(lines[0].units),
+        _ => None,
+    })
+}
+
+// Units that an edit removes without a refund would stay committed for ever, or go on sale without a restock. Units in a
+// refund must not be written off too.
 #[test]
-fn an_edit_lowers_what_is_wanted_and_a_refund_does_not() {
+fn an_edit_lowers_what_remains_and_a_refund_does_not() {
     let quantity = |ordered: i64, current: i64, refunded: Option<i64>| {
         let order = order_with(|order| {
             let line = &mut order["line_items"][0];
@@ -192,18 +202,18 @@ fn an_edit_lowers_what_is_wanted_and_a_refund_does_not() {
                 }
             }
         });
-        image(&facts(said("orders/updated", &order)))[0].quantity
+        remaining(&order)
     };
-    assert_eq!(quantity(5, 5, Some(0)), 5);
-    assert_eq!(quantity(5, 3, Some(0)), 3, "an edit took 2 out");
-    assert_eq!(quantity(5, 3, Some(2)), 5, "a refund explains it");
-    assert_eq!(quantity(5, 2, Some(2)), 4, "2 refunded, 1 edited out");
-    assert_eq!(quantity(5, 4, Some(2)), 5, "a refund seen before its line");
-    assert_eq!(quantity(5, 3, None), 5, "nobody can tell without the refunds");
+    assert_eq!(quantity(5, 5, Some(0)), None);
+    assert_eq!(quantity(5, 3, Some(0)), Some(3), "an edit took 2 out");
+    assert_eq!(quantity(5, 3, Some(2)), None, "a refund explains it");
+    assert_eq!(quantity(5, 2, Some(2)), Some(2), "2 refunded, 1 edited out");
+    assert_eq!(quantity(5, 4, Some(2)), None, "a refund seen before its line");
+    assert_eq!(quantity(5, 3, None), None, "nobody can tell without the refunds");
 }
 
 // A return may create no refund either, for instance in an exchange. If it were taken for an edit, a unit that is
-// still on its way back would be on sale again.
+// still owed would be written off.
 #[test]
 fn what_is_sent_back_without_a_refund_is_not_edited_out() {
     let quantity = |ordered: i64, current: i64, open: Option<i64>, shipped: i64| {
@@ -214,17 +224,17 @@ fn what_is_sent_back_without_a_refund_is_not_edited_out() {
             order["fulfillments"] = json!([shipment("success")]);
             order["fulfillments"][0]["line_items"][0]["quantity"] = shipped.into();
         });
-        image(&facts(said("orders/updated", &order)))[0].quantity
+        remaining(&order)
     };
-    assert_eq!(quantity(1, 0, Some(0), 1), 1);
-    assert_eq!(quantity(1, 0, None, 1), 1, "whatever else is left out");
-    assert_eq!(quantity(2, 1, Some(1), 1), 2, "the other is still owed");
-    assert_eq!(quantity(3, 1, Some(0), 1), 1, "the rest was edited out");
-    assert_eq!(quantity(3, 0, Some(0), 1), 1, "and the one sent back");
+    assert_eq!(quantity(1, 0, Some(0), 1), None);
+    assert_eq!(quantity(1, 0, None, 1), None, "whatever else is left out");
+    assert_eq!(quantity(2, 1, Some(1), 1), None, "the other is still owed");
+    assert_eq!(quantity(3, 1, Some(0), 1), Some(0), "the rest was edited out");
+    assert_eq!(quantity(3, 0, Some(0), 1), Some(0), "and the one sent back");
     // A negative number must not make the rest of the order unreadable.
     assert_eq!(
         quantity(1, 0, Some(-1), 1),
-        1,
+        None,
         "as Shopify counts what was refunded once it had left"
     );
 }

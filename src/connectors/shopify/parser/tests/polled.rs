@@ -221,7 +221,7 @@ proptest! {
         prop_assert!(records.len() == 1 && records[0].topic == "poll/order");
     }
 
-    // The image must hold the ordered units without those that were edited out, and the removals must match the
+    // The image must hold the ordered units, and the removals must match the
     // refunds. The expected numbers are counted from the test's own order, without Shopify's representation.
     #[test]
     fn facts_say_what_happened(order in any_order()) {
@@ -233,7 +233,7 @@ proptest! {
         let Fact::Image { whole, lines, version, .. } = &facts[0] else { panic!("{facts:?}") };
         prop_assert_eq!((*whole, *version), ((0..order.lines.len()).all(stands), UPDATED_MS));
         let missing_key = lines.iter().map(|line| (line.id.clone(), line.quantity));
-        let ordered = |n: usize| (n + 11_000, order.quantities(n).0 - order.lines[n].edited_out);
+        let ordered = |n: usize| (n + 11_000, order.quantities(n).0);
         let expected = (0..order.lines.len()).filter(|n| stands(*n)).map(ordered);
         prop_assert!(missing_key.eq(expected.map(|(id, units)| (id.to_string(), units))));
 

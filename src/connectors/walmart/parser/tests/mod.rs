@@ -232,7 +232,7 @@ fn each_line_has_its_own_version() {
     let (now, before) = (1_795_186_800_000, 1_795_183_200_000);
     let versions: Vec<(u64, String)> =
         lines(&facts).into_iter().map(|(version, line)| (version, line.id)).collect();
-    let expected = [(before, "2"), (now, "1"), (now, "3")];
+    let expected = [(now, "1"), (now, "3"), (before, "2")];
     assert_eq!(versions, expected.map(|(version, id)| (version, id.to_string())));
 }
 

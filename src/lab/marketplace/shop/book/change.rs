@@ -351,7 +351,8 @@ impl OrderBook {
         Ok(self.note_edit(id, pick, now))
     }
 
-    /// Takes unshipped units of one SKU out of an order. They are for sale again, without a refund.
+    /// Takes unshipped units of one SKU out of an order. They are for sale again. A shop whose refunds end units records
+    /// that as a refund without money, as Shopify does.
     pub fn take_out(
         &mut self,
         id: u64,
@@ -366,10 +367,26 @@ impl OrderBook {
             return Err(ShopError::UnknownOrder(id));
         };
         line.cancelled += units;
-        line.taken_out += units;
+        if self.rules.refund_ends_units {
+            line.refunded += units;
+            line.restocked += units;
+        } else {
+            line.taken_out += units;
+        }
         let (item, line_id) = (line.item, line.id);
         self.put_back(item, line_id, units, true);
-        Ok(self.note_edit(id, Pick { line: place, units: -units }, now))
+        let refund = self.rules.refund_ends_units.then(|| self.ids(1));
+        let change = self.note_edit(id, Pick { line: place, units: -units }, now);
+        if let Some((refund, order)) = refund.zip(self.orders.get_mut(&id)) {
+            order.refunds.push(ShopRefund {
+                id: refund,
+                at_ms: order.modified_ms,
+                line: place,
+                quantity: units,
+                restock: Restock::Cancel,
+            });
+        }
+        Ok(change)
     }
 
     fn check_editable(&self, id: u64) -> Result<(), ShopError> {

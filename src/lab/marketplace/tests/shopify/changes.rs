@@ -86,9 +86,9 @@ async fn updated_at_grows_with_every_change() {
     assert_eq!(updates(order).first(), created["created_at"].as_str().as_ref());
 }
 
-/// What an edit takes out leaves no refund behind: a reader that subtracts refunds alone keeps it sold.
+/// Only the refund of an edit says that its units were restocked.
 #[tokio::test]
-async fn an_edit_takes_units_out_without_a_refund() {
+async fn an_edit_takes_units_out_by_a_refund() {
     let (store, receiver) = subscribed().await;
     let order = store.sell(&[("MUG", 5), ("TEE", 1)]).unwrap();
     store.reduce(order, "MUG", 1, true).unwrap();
@@ -110,7 +110,7 @@ async fn an_edit_takes_units_out_without_a_refund() {
         (&line["quantity"], &line["current_quantity"], &line["fulfillable_quantity"]),
         (&json!(5), &json!(1), &json!(1))
     );
-    assert_eq!(image["refunds"].as_array().unwrap().len(), 1);
+    assert_eq!(image["refunds"][1]["refund_line_items"][0]["restock_type"], "cancel");
     assert_eq!(books(&store)["MUG"], expected(1, 0, 0));
     assert!(matches!(store.take_out(order, "MUG", 2), Err(ShopError::NothingLeft { .. })));
 }

@@ -97,6 +97,10 @@ async fn one_order_has_the_real_shape() {
                 "id": ids[0], "createdAt": times[0],
                 "refundLineItems": {"pageInfo": page, "nodes": [
                     {"lineItem": {"id": line(0)}, "quantity": 1, "restockType": "RETURN"}]},
+            }, {
+                "id": told["refunds"][1]["id"], "createdAt": at(&told),
+                "refundLineItems": {"pageInfo": page, "nodes": [
+                    {"lineItem": {"id": line(0)}, "quantity": 1, "restockType": "CANCEL"}]},
             }],
             "fulfillments": [{
                 "id": ids[1], "createdAt": times[1],
