@@ -3,6 +3,7 @@
 pub(crate) mod catalogues;
 pub(crate) mod common;
 mod conformance;
+mod copied_bundles;
 mod costs;
 mod json;
 mod listings;

@@ -59,6 +59,15 @@ impl SaleLine<'_> {
         [wanted + own.net_ordered, shipped + own.shipped, returned + own.returned]
     }
 
+    /// Apps cancel a copy without a restock when its original is cancelled. The original says what became of the units.
+    fn ignore_copied_write_off(&mut self) {
+        if self.is_copy {
+            let units = core::mem::take(&mut self.written_off);
+            self.own.net_ordered -= units;
+            self.own.shipped -= units;
+        }
+    }
+
     /// Takes as much of these amounts off the line as it has, and leaves the rest in them.
     fn give_up(&mut self, rest: &mut [Amount; 3]) {
         let (own, LineRemainders { wanted, shipped, returned }) =
@@ -165,13 +174,14 @@ pub(crate) fn divide(orders: &mut [(OrderId, Order)], has_places: impl Fn(&str) 
     };
     for (kit, parts) in by_sku.values().filter_map(|lines| kit_of(lines)).collect::<Vec<_>>() {
         let lines = by_sku.remove(&kit).unwrap_or_default();
+        let in_shops = take_copied_kits(&mut by_sku, &parts, &lines);
         let in_erp =
             ErpUnits::of(&lines).or_else(|| take_kits(&mut by_sku, &parts, reported_max(&lines)));
-        divide_sku(lines, in_erp);
+        divide_sku(lines, in_erp, in_shops);
     }
     for lines in by_sku.into_values() {
         let in_erp = ErpUnits::of(&lines);
-        divide_sku(lines, in_erp);
+        divide_sku(lines, in_erp, SaleUnits::default());
     }
 }
 
@@ -245,6 +255,57 @@ fn take_kits(
         }
     }
     Some(kits)
+}
+
+/// An app may copy a kit into a shop as its components. Takes the components of `kit_lines` off the lines of each shop that
+/// lacks these kits, and returns the most kits that such a shop reports.
+fn take_copied_kits<'a>(
+    by_sku: &mut BTreeMap<String, Vec<SaleLine<'a>>>,
+    parts: &Parts,
+    kit_lines: &[SaleLine<'a>],
+) -> SaleUnits {
+    let (as_kits, ordered) = (by_channel(kit_lines), reported_max(kit_lines).net_ordered);
+    let has_original = kit_lines.iter().any(|line| !line.is_copy);
+    let components = parts.iter().filter_map(|(part, _)| by_sku.get(part)).flatten();
+    let shops: BTreeSet<&'a str> =
+        components.filter(|line| line.is_final.is_none()).map(|line| line.channel).collect();
+    let mut reported = SaleUnits::default();
+    for shop in shops {
+        let own = as_kits.get(shop).copied();
+        let lacking = ordered - own.unwrap_or_default().net_ordered;
+        // A copy may omit a component that its shop does not sell.
+        let mut kits = SaleUnits::all(lacking);
+        for (part, each) in parts {
+            let lines = by_sku.get_mut(part).into_iter().flatten();
+            let units = lines.filter(|line| line.channel == shop).map(|line| {
+                if has_original && own.is_none() {
+                    line.ignore_copied_write_off();
+                }
+                line.own
+            });
+            if let Some(sum) = units.reduce(|sum, more| sum.with(more, i64::saturating_add)) {
+                let [net_ordered, shipped, returned] =
+                    sum.of_component(Amount::ONE).map(|amount| amount.div_floor(*each));
+                kits = kits.with(SaleUnits { net_ordered, shipped, returned }, i64::min);
+            }
+        }
+        for (part, each) in parts {
+            // A shop's lines have whole units, so a part of one stays on its line.
+            let covered = SaleUnits { net_ordered: lacking, ..kits }.of_component(*each);
+            let mut rest = covered.map(|amount| Amount::ONE * amount.floor());
+            for line in
+                by_sku.get_mut(part).into_iter().flatten().filter(|line| line.channel == shop)
+            {
+                line.give_up(&mut rest);
+                line.written_off = line.written_off.min(line.own.shipped);
+            }
+        }
+        if lacking > 0 {
+            reported =
+                reported.with(kits.with(own.unwrap_or_default(), i64::saturating_add), i64::max);
+        }
+    }
+    reported
 }
 
 /// The units of each channel.
@@ -322,16 +383,13 @@ fn pass_on_closings(orders: &mut [(OrderId, Order)]) {
 ///
 /// The lines take the sale's units in turn, each up to its own ordered units. If their locations
 /// differ, the line that best knows where the units are comes first; otherwise the one that has
-/// booked the most.
-fn divide_sku(mut lines: Vec<SaleLine<'_>>, in_erp: Option<ErpUnits>) {
-    // Apps cancel a copy without a restock when its original is cancelled. The original says what became of the units.
+/// booked the most. `as_components` has the kits that shops report as their components.
+fn divide_sku(mut lines: Vec<SaleLine<'_>>, in_erp: Option<ErpUnits>, as_components: SaleUnits) {
     if lines.iter().any(|line| !line.is_copy) {
-        for copy in lines.iter_mut().filter(|line| line.is_copy) {
-            copy.own.net_ordered -= copy.written_off;
-            copy.own.shipped -= copy.written_off;
-        }
+        lines.iter_mut().for_each(SaleLine::ignore_copied_write_off);
     }
-    let (by_channel, max) = (by_channel(&lines), reported_max(&lines));
+    let (by_channel, by_lines) = (by_channel(&lines), reported_max(&lines));
+    let max = by_lines.with(as_components, i64::max);
     let mut rest = match in_erp {
         Some(ErpUnits { units, is_final: true }) => {
             SaleUnits { returned: units.returned.max(max.returned.min(units.shipped)), ..units }
@@ -339,8 +397,8 @@ fn divide_sku(mut lines: Vec<SaleLine<'_>>, in_erp: Option<ErpUnits>) {
         Some(ErpUnits { units, is_final: false }) => max.with(units, i64::max),
         None => max,
     };
-    // Lines of a kit book the returns that the ERP reports of its components.
-    let mut unclaimed = (rest.returned - max.returned).max(0);
+    // Lines of a kit book the returns that other channels report of its components.
+    let mut unclaimed = (rest.returned - by_lines.returned).max(0);
     let locations: BTreeSet<&String> = lines.iter().flat_map(|line| &line.location).collect();
     let is_apart = locations.len() > 1 || lines.iter().any(|line| line.is_spread);
     if is_apart {
