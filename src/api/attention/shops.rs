@@ -214,6 +214,14 @@ impl ShopCheck<'_> {
                     .keyed(format!("{channel}/place/{place}")),
             );
         }
+        // The audit checks a place that is mapped again.
+        let is_unmapped = |place: &&str| places.locations.get(*place).is_none_or(String::is_empty);
+        for place in
+            crate::channels::places::previous_places(&self.channel.definition).filter(is_unmapped)
+        {
+            let condition = Condition::place_abandoned(channel, named(place));
+            self.found.add(condition.keyed(format!("{channel}/former/{place}")));
+        }
         let sold: BTreeSet<&String> = self.channel.locations().collect();
         for location in places.previous.iter().filter(|location| !sold.contains(location)) {
             let orders = self

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::extract::State;
 use state::Command;
+use state::channel::Definition;
 use state::limits::{NAME_LEN_MAX, PLACES_MAX};
 
 use crate::http::extract::{Json, Path, Query};
@@ -13,6 +14,24 @@ use crate::{AdminApi, Problem};
 use connectors::kind::IdOf;
 use connectors::places::ListedPlace;
 use model::channels::{ChannelPlaces, PlaceListed, PlacesQuery};
+
+/// The settings of a definition that name former default places, the latest first. Only release 0.5 added any.
+const PREVIOUS_KEYS: [&str; 3] = ["former_location_1", "former_location_2", "former_location_3"];
+
+/// Former default places that were never set to 0. They may hold a merchant's own quantities by now, so a person decides.
+pub(crate) fn previous_places(definition: &Definition) -> impl Iterator<Item = &str> {
+    PREVIOUS_KEYS.iter().filter_map(|key| definition.settings.get(*key).map(String::as_str))
+}
+
+/// Keeps the [`previous_places`] in a definition that replaces `old`.
+pub(super) fn keep_previous(old: &Definition, new: &mut Definition) {
+    let own = new.settings.get("location_id");
+    let own = own.map(|place| prefixed_id(&new.kind, IdOf::Place, place));
+    let places = previous_places(old).filter(|place| Some(*place) != own.as_deref());
+    new.settings.extend(
+        PREVIOUS_KEYS.into_iter().zip(places).map(|(key, place)| (key.into(), place.into())),
+    );
+}
 
 /// The locations of a channel's places. On request, also the places that the channel lists.
 #[utoipa::path(get, path = "/v1/channels/{channel}/places", operation_id = "get_places",

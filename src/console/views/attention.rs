@@ -15,7 +15,7 @@ use model::attention::{
     UnhideRequest,
 };
 use model::channels::{PushRequest, PushSwitch};
-use model::conditions::{Action, Severity};
+use model::conditions::{Action, Code, Severity};
 use model::errors::worded;
 use model::manage::ChannelEdit;
 use model::orders::{ClosingOutcome, OrderClosing};
@@ -98,10 +98,11 @@ impl AttentionPage {
 
 /// The link beside a condition on the page of its shop.
 pub(super) fn shop_link(item: &AttentionItem) -> Option<Button> {
-    let is_on_page = matches!(
-        item.action.known(),
-        Some(Action::OpenChannel | Action::Resume | Action::Reopen | Action::GoLive)
-    );
+    let is_on_page = item.code != Code::PlaceAbandoned
+        && matches!(
+            item.action.known(),
+            Some(Action::OpenChannel | Action::Resume | Action::Reopen | Action::GoLive)
+        );
     let mut links = buttons(item);
     if !links.is_empty() && item.severity != Severity::Info {
         // That page has the actions.
@@ -191,6 +192,7 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
         Action::ListLocations => vec![link("Open Locations", "stock/locations", &[])],
         Action::Audit => vec![Button { is_action: true, ..link("Audit again", "audit/start", &[channel]) }],
         Action::TestMessage => vec![action("Try again", "test", &[])],
+        Action::OpenChannel if item.code == Code::PlaceAbandoned => vec![link("See the location", "channels/places", &[channel])],
         Action::OpenChannel | Action::Reopen => vec![shop],
         Action::Connect => vec![link("Open the connection", "channels/connect", &[channel]), shop],
         Action::ListDeliveries => vec![link("See them", "attention", &[("kind", "erp_delivery")])],

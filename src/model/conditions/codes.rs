@@ -465,6 +465,9 @@ codes! {
     PlaceUnknown = place_unknown(channel, place): ShopWarning, Warning, SetPlace,
         "{channel} has orders at a location that is closed or not mapped<: {place}>.",
         "Map it to one of yours. Until then, its orders are recorded at the shop's default location.";
+    PlaceAbandoned = place_abandoned(channel, place): ShopWarning, Warning, OpenChannel,
+        "{channel} no longer gets quantities at its former location< {place}>, which may keep selling the last ones.",
+        "In the shop, set the quantities at that location to 0, or stop selling from it. Then dismiss this.";
     LocationLeft = location_left(channel, location, orders): ShopWarning, Info, None,
         "{channel} no longer sells from \"{location}\", which still has to ship {orders:open order} of it.", "";
     SecondWriter = second_writer(channel, last_write): SecondWriter, Warning, OpenChannel,

@@ -301,6 +301,9 @@ impl RequestedConnection {
     /// The definition of the channel. `channel pushes` may have switched the pushes of a known one.
     pub(super) fn definition(&self, channel: &ChannelConfig, dedup_window_ms: u64) -> Definition {
         let mut new = channel.definition(dedup_window_ms);
+        if let Some(previous) = &self.previous {
+            crate::channels::places::keep_previous(previous, &mut new);
+        }
         if !self.is_sum_given
             && let Some(previous) = self.previous.as_ref()
         {
