@@ -93,7 +93,8 @@ fn on_the_way(verdict: &Verdict, conditions: Conditions) -> Vec<String> {
         let is_allowed = if conditions.has_faults {
             !cause.is_hubs_fault()
         } else {
-            !conditions.policy.is_split() && *cause == OversellCause::SameSeconds
+            *cause == OversellCause::JustLost
+                || !conditions.policy.is_split() && *cause == OversellCause::SameSeconds
         };
         if !is_allowed {
             misses.push(format!("{units} units were oversold: {cause}"));

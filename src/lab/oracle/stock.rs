@@ -250,7 +250,8 @@ impl TrueStock {
         self.gains.push((at, units));
     }
 
-    fn lost_lately(&self, at: Millis) -> Units {
+    /// The units that were lost within the time that a push may take.
+    pub(crate) fn lost_lately(&self, at: Millis) -> Units {
         self.losses.iter().filter(|(lost, _)| lost + SALE_MS >= at).map(|(_, units)| units).sum()
     }
 

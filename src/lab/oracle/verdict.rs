@@ -14,6 +14,8 @@ const LATE_MAX: usize = 10;
 pub enum OversellCause {
     /// Two channels sold the last unit within seconds. No hub can be faster than its webhooks.
     SameSeconds,
+    /// The units had just been written off, or had not come with their delivery. No push could have arrived yet.
+    JustLost,
     /// A push put units on sale again whose sale had not reached the hub yet, and this was not corrected within
     /// seconds.
     SaleOverwritten,
@@ -49,6 +51,7 @@ impl fmt::Display for OversellCause {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
         to.write_str(match self {
             Self::SameSeconds => "the last unit sold twice within seconds",
+            Self::JustLost => "sold within seconds of their loss",
             Self::SaleOverwritten => "a sale on its way was overwritten",
             Self::RaisedAboveStock => "raised above stock",
             Self::Edited => "edited by hand",

@@ -419,7 +419,12 @@ impl Judge {
         });
         let stock = self.stocks.entry(item.clone()).or_default();
         let beyond = stock.beyond(channel, units);
-        let cause = stock.cause_of_oversell(at, self.policy, channel, is_down);
+        let cause = match stock.cause_of_oversell(at, self.policy, channel, is_down) {
+            OversellCause::SameSeconds if beyond <= stock.lost_lately(at) => {
+                OversellCause::JustLost
+            }
+            cause => cause,
+        };
         stock.sold(at, channel, units);
         stock.received = None;
         self.note(channel, |figures| {

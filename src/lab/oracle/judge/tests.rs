@@ -687,3 +687,16 @@ fn an_untold_sale_leaves_a_receipt_its_own_window() {
     assert_eq!(late(Webhook::Late(MINUTE), 6 * MINUTE), 1);
     assert_eq!(late(Webhook::Prompt, 2 * MINUTE), 1);
 }
+
+// Pre-ordered goods do not come, and a customer is faster than any push.
+#[test]
+fn a_unit_may_sell_until_a_push_can_follow_its_loss() {
+    let missed = |sold_at: Millis| {
+        let announced = |units| StockEvent::Announced { warehouse: "main".into(), units };
+        let mut run = in_warehouses(SharingPolicy::Split { low_share_ppm: LOW }, [7, 2], 1_000_000);
+        run.take(0, &announced(1)).is_set(0, "b", 3).take(MINUTE, &announced(-1));
+        run.sells(MINUTE + sold_at, "b", 3).ends(2 * MINUTE).1
+    };
+    assert!(!missed(SECOND).contains("oversold"), "{}", missed(SECOND));
+    assert!(missed(6 * SECOND).contains("1 units were oversold: lowered late"));
+}
