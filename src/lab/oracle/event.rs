@@ -134,6 +134,15 @@ pub enum StockEvent {
         /// The time until a reading can prove it.
         for_ms: Millis,
     },
+    /// The marketplace is about to cancel an order without a restock. It does not report that, and its readings lag, so
+    /// a raise of its offer could put the units on sale twice.
+    NotRestocked {
+        channel: String,
+        /// The number of units.
+        units: Units,
+        /// The time by which readings lag.
+        for_ms: Millis,
+    },
     /// A person changed an offer at the marketplace. There is no webhook about it.
     Edited {
         channel: String,
@@ -189,6 +198,7 @@ impl StockEvent {
             | Self::Unplaced { channel, .. }
             | Self::Set { channel, .. }
             | Self::Unconfirmed { channel, .. }
+            | Self::NotRestocked { channel, .. }
             | Self::Edited { channel, .. }
             | Self::Typed { channel, .. }
             | Self::Overwritten { channel, .. }

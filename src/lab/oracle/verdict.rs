@@ -79,7 +79,7 @@ pub enum Excuse {
     WebhookLost,
     /// A webhook of the SKU is late.
     WebhookLate,
-    /// No reading can show yet that an offer of the SKU was lowered.
+    /// No reading can show yet that an offer of the SKU was lowered, or was not restocked.
     Unconfirmed,
 }
 

@@ -211,6 +211,7 @@ impl Judge {
             }
             StockEvent::Noticed { .. }
             | StockEvent::Unplaced { .. }
+            | StockEvent::NotRestocked { .. }
             | StockEvent::Unconfirmed { .. } => {}
             StockEvent::Refused { channel } => {
                 self.with_offer(item, channel, |offer| {

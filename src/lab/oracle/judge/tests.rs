@@ -700,3 +700,23 @@ fn a_unit_may_sell_until_a_push_can_follow_its_loss() {
     assert!(!missed(SECOND).contains("oversold"), "{}", missed(SECOND));
     assert!(missed(6 * SECOND).contains("1 units were oversold: lowered late"));
 }
+
+// Only a fresh reading tells whether the channel has put the unit back itself. The other channels need no reading.
+#[test]
+fn a_lagging_channel_may_get_a_cancelled_unit_after_its_lag() {
+    let late = |own_at: Millis, other_at: Millis| {
+        let mut run = Run::shared(10);
+        let (units, webhook) = (1, Webhook::Prompt);
+        run.take(0, &StockEvent::NotRestocked { channel: "a".into(), units, for_ms: MINUTE });
+        run.take(
+            0,
+            &StockEvent::Cancelled { channel: "a".into(), units, is_restocked: false, webhook },
+        );
+        run.is_set(other_at, "b", 11).is_set(own_at, "a", 11);
+        let figures = run.ends(5 * MINUTE).0;
+        (figures.late, figures.short_unexcused > 0)
+    };
+    assert_eq!(late(2 * MINUTE, SECOND), (0, false));
+    assert_eq!(late(2 * MINUTE, 2 * MINUTE), (1, true));
+    assert!(late(3 * MINUTE, SECOND).1);
+}

@@ -88,6 +88,10 @@ impl Judge {
                 let leeway = Leeway { fewer: units, more: 0 };
                 vec![untold(Excuse::Unconfirmed, leeway, Reach::All, at + for_ms + SALE_MS)]
             }
+            StockEvent::NotRestocked { units, for_ms, .. } => {
+                let until = at + for_ms + RETURN_MS;
+                vec![untold(Excuse::Unconfirmed, Leeway::of_change(units), Reach::Own, until)]
+            }
             // The time window of a change covers a prompt webhook.
             StockEvent::Sold { webhook: Webhook::Prompt, .. }
             | StockEvent::Held { webhook: Webhook::Prompt, .. }

@@ -72,6 +72,8 @@ pub(super) struct Storefront {
     /// How far its clock is ahead.
     pub(super) clock_ahead: i64,
     pub(super) down_until: u64,
+    /// How long its readings lack a setting.
+    lag_ms: u64,
     offers: Vec<String>,
     /// The offers that another program has set, and that nobody has read since.
     overwritten: BTreeSet<String>,
@@ -108,14 +110,25 @@ impl Storefront {
         let items = items.map(|(sku, listing)| ShopItem { sku, listing, units: 0 }).collect();
         let lags =
             troubles.has(Trouble::Lag) && matches!(kind.shop, ShopKind::Walmart | ShopKind::Amazon);
-        let reading_lag = Duration::from_millis(if lags { READING_LAG_MS } else { 0 });
+        let lag_ms = if lags { READING_LAG_MS } else { 0 };
+        let reading_lag = Duration::from_millis(lag_ms);
         let options = ShopOptions { items, reading_lag, ..ShopOptions::new(kind.name, kind.shop) };
         let book = OrderBook::new(&options);
         let answers_first = kind.shop.setting_manner() == SettingManner::AppliesLater;
         let (overwritten, unconfirmed) =
             (BTreeSet::new(), (lags && answers_first).then(BTreeMap::new));
         let sold = BTreeMap::new();
-        Self { kind, book, clock_ahead: 0, down_until: 0, offers, overwritten, sold, unconfirmed }
+        Self {
+            kind,
+            book,
+            clock_ahead: 0,
+            down_until: 0,
+            lag_ms,
+            offers,
+            overwritten,
+            sold,
+            unconfirmed,
+        }
     }
 
     /// Notes a setting that is about to be applied. Returns the units that it takes off sale as far as a hub can know,
@@ -301,7 +314,11 @@ impl Storefronts {
         let storefront = self.shop(shop);
         storefront.book.cancel(id, is_restocked, storefront.clock(now)).ok()?;
         let order = storefront.order(id)?;
-        let units = order.units;
+        let (units, for_ms) = (order.units, storefront.lag_ms);
+        if !is_restocked && for_ms > 0 {
+            let event = |channel| StockEvent::NotRestocked { channel, units, for_ms };
+            self.judge_offer(now, shop, &order.offer, event);
+        }
         let event = |channel| StockEvent::Cancelled { channel, units, is_restocked, webhook };
         self.judge_offer(now, shop, &order.offer, event);
         Some(order)
