@@ -55,6 +55,8 @@ pub(crate) struct Offer {
     pub(crate) above_since: Option<Millis>,
     /// The cause of that, if it was a push or an edit.
     pub(crate) above_cause: Option<OversellCause>,
+    /// The times and units of recent payments that a push can overwrite, because the service has no safe write.
+    pub(crate) payments: Vec<(Millis, Units)>,
     /// The times at which pushes overwrote sales, with the units.
     overwritten: Vec<(Millis, Units)>,
     /// The times and quantities of recent pushes that got no answer, oldest first.
@@ -309,6 +311,9 @@ impl TrueStock {
         channel: &str,
     ) -> Option<OversellCause> {
         let (elsewhere, here) = self.sold_lately(at, channel);
+        let payments = self.offers.get(channel).into_iter().flat_map(|offer| &offer.payments);
+        let paid = payments.filter(|(paid, _)| paid + SALE_MS >= at).map(|(_, units)| units);
+        let here = here + paid.sum::<Units>();
         let (mut unknown, mut readable, mut hiding) = (elsewhere + self.lost_lately(at), 0, 0);
         let mut readable_since = at;
         for event in self.untold.reaching(at, (!policy.is_split()).then_some(channel)) {

@@ -35,6 +35,8 @@ pub struct Judge {
     listed_within: BTreeMap<String, Millis>,
     /// Channels that also list receipts.
     with_receipts: BTreeSet<String>,
+    /// Channels whose service can compare and set, or add a difference.
+    with_safe_writes: BTreeSet<String>,
     stocks: BTreeMap<JudgedItem, TrueStock>,
     /// True while time counts for the fill.
     is_measuring: bool,
@@ -64,6 +66,7 @@ impl Judge {
             polled_within: FOUND_MS,
             listed_within: BTreeMap::new(),
             with_receipts: BTreeSet::new(),
+            with_safe_writes: BTreeSet::new(),
             stocks: BTreeMap::new(),
             is_measuring: false,
             verdict: Verdict::default(),
@@ -95,6 +98,11 @@ impl Judge {
     /// Says that a channel also lists receipts, as an ERP does. Until it can have, additional units there may be real.
     pub fn lists_receipts(&mut self, channel: &str) {
         self.with_receipts.insert(channel.into());
+    }
+
+    /// Says that a channel's service can compare and set, or add a difference. A push then need not overwrite anything.
+    pub fn writes_safely(&mut self, channel: &str) {
+        self.with_safe_writes.insert(channel.into());
     }
 
     /// Says within which time polls find the order of a lost webhook, while its channel is up. By default 11 minutes.
@@ -188,10 +196,7 @@ impl Judge {
                 self.with_offer(item, channel, |offer| offer.held += units);
             }
             StockEvent::HoldEnded { channel, units, is_paid, .. } => {
-                self.with_offer(item, channel, |offer| offer.held -= units);
-                if !is_paid {
-                    self.cancelled(at, item, channel, true, *units);
-                }
+                self.hold_ended(at, item, channel, *is_paid, *units);
             }
             StockEvent::Cancelled { channel, units, is_restocked, .. } => {
                 self.cancelled(at, item, channel, *is_restocked, *units);
@@ -440,6 +445,25 @@ impl Judge {
         self.change(at, item, -units, &Cut { by: Some(channel), window: SALE_MS }, |stock| {
             stock.add(Some(channel), -units);
         });
+    }
+
+    fn hold_ended(
+        &mut self,
+        at: Millis,
+        item: &JudgedItem,
+        channel: &str,
+        is_paid: bool,
+        units: Units,
+    ) {
+        let can_be_overwritten = is_paid && !self.with_safe_writes.contains(channel);
+        self.with_offer(item, channel, |offer| {
+            offer.held -= units;
+            offer.payments.retain(|(paid, _)| paid + SALE_MS >= at);
+            offer.payments.extend(can_be_overwritten.then_some((at, units)));
+        });
+        if !is_paid {
+            self.cancelled(at, item, channel, true, units);
+        }
     }
 
     /// Records units that can be sold again. The marketplace may have raised its own offer by them.

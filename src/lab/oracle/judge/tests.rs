@@ -720,3 +720,22 @@ fn a_lagging_channel_may_get_a_cancelled_unit_after_its_lag() {
     assert_eq!(late(2 * MINUTE, 2 * MINUTE), (1, true));
     assert!(late(3 * MINUTE, SECOND).1);
 }
+
+// A payment lowers the shop's quantity like a sale, between the reading and the push.
+#[test]
+fn only_a_service_without_a_safe_write_excuses_an_overwritten_payment() {
+    let is_blamed = |is_safe: bool, after: Millis| {
+        let (mut run, units, webhook) = (Run::shared(5), 2, Webhook::Prompt);
+        if is_safe {
+            run.judge.writes_safely("a");
+        }
+        run.take(0, &StockEvent::Held { channel: "a".into(), units, webhook }).is_set(0, "b", 3);
+        run.take(
+            MINUTE,
+            &StockEvent::HoldEnded { channel: "a".into(), units, is_paid: true, webhook },
+        );
+        run.is_set(MINUTE + after, "a", 5).missed_with_faults(2 * MINUTE).contains("a was raised")
+    };
+    assert!(!is_blamed(false, SECOND));
+    assert!(is_blamed(true, SECOND) && is_blamed(false, 6 * SECOND));
+}

@@ -67,7 +67,13 @@ impl Judge {
         match *event {
             // The offers may still hold the units, and the channel may have taken them off too.
             StockEvent::HoldEnded { units, is_paid: true, webhook, .. } => {
-                vec![of_order(webhook, Leeway { fewer: units, more: 0 }, SALE_MS)]
+                let mut events = vec![of_order(webhook, Leeway { fewer: units, more: 0 }, SALE_MS)];
+                // A plain write can overwrite the payment like a sale.
+                if !self.with_safe_writes.contains(channel) {
+                    let payment = of_order(webhook, Leeway::of_change(-units), SALE_MS);
+                    events.push(Untold { reach: Reach::Own, is_readable: true, ..payment });
+                }
+                events
             }
             // Until the hub knows that it is a copy, it looks like a sale.
             StockEvent::Copied { units, webhook, .. } => {

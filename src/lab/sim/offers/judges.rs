@@ -39,6 +39,9 @@ fn judge(
     for kind in kinds() {
         for name in judged_channels(kind) {
             judge.lists_within(&name, LISTED_WITHIN_MS);
+            if kind.has_safe_write() {
+                judge.writes_safely(&name);
+            }
             if kind.shows_on_hand() {
                 judge.lists_receipts(&name);
             }

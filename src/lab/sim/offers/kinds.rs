@@ -26,6 +26,11 @@ impl StorefrontKind {
     pub(super) const fn shows_on_hand(&self) -> bool {
         self.weight == 0
     }
+
+    /// Returns true if its simulated API can compare and set, or add a difference.
+    pub(super) const fn has_safe_write(&self) -> bool {
+        matches!(self.shop, ShopKind::Shopify | ShopKind::WooCommerce)
+    }
 }
 
 pub(super) const KINDS: [StorefrontKind; 6] = [
