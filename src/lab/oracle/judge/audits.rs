@@ -10,7 +10,7 @@ use crate::{JudgedItem, Millis, Units, WrongOffer};
 impl Judge {
     /// Records that the hub begins to audit a channel.
     pub fn audit_begins(&mut self, at: Millis, channel: &str) {
-        if !self.down.contains_key(channel) {
+        if !self.down.contains(channel) {
             self.down_in_audit.remove(channel);
         }
         for item in self.items_of(channel) {

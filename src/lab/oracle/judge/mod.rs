@@ -13,19 +13,16 @@ use crate::{
     StockEvent, Units, Verdict, WrongAtRest, WrongOffer,
 };
 
-/// The longest pause that a hub may make between two calls to a channel that is down.
-const RETRY_MS_MAX: Millis = 60_000;
-
 /// The judge of one run.
 #[derive(Debug)]
 pub struct Judge {
     policy: SharingPolicy,
     channels: BTreeMap<String, SellingChannel>,
-    /// Channels whose API does not answer at the moment, and since when.
-    down: BTreeMap<String, Millis>,
+    /// Channels whose API does not answer at the moment.
+    down: BTreeSet<String>,
     /// Channels that were down since their last audit began.
     down_in_audit: BTreeSet<String>,
-    /// The time until which the hub cannot push to each channel: a call hangs, or the hub waits to try again.
+    /// The time until which the hub cannot push to each channel: a call hangs, or an outage has just ended.
     stalled_until: BTreeMap<String, Millis>,
     /// The deadline for recovering from the last outage of each channel.
     recovered_by: BTreeMap<String, Millis>,
@@ -59,7 +56,7 @@ impl Judge {
         Self {
             policy,
             channels: channels.collect(),
-            down: BTreeMap::new(),
+            down: BTreeSet::new(),
             down_in_audit: BTreeSet::new(),
             stalled_until: BTreeMap::new(),
             recovered_by: BTreeMap::new(),
@@ -125,18 +122,19 @@ impl Judge {
     /// Records that a channel's API stops answering. Its customers go on buying.
     pub fn down(&mut self, at: Millis, channel: &str) {
         self.count_all(at);
-        self.down.entry(channel.into()).or_insert(at);
+        self.down.insert(channel.into());
         self.down_in_audit.insert(channel.into());
         self.excuse_changes(channel);
         self.poll_from(at, channel, Millis::MAX);
     }
 
-    /// Records that a channel's API answers again. A hub whose pauses double notices that within as long a time as the
-    /// outage lasted.
+    /// Records that a channel's API answers again. The hub has the time window of a sale to catch up.
     pub fn up(&mut self, at: Millis, channel: &str) {
         self.count_all(at);
-        let Some(since) = self.down.remove(channel) else { return };
-        let noticed = at + (at - since).min(RETRY_MS_MAX);
+        if !self.down.remove(channel) {
+            return;
+        }
+        let noticed = at + SALE_MS;
         self.stalls(channel, noticed);
         self.recovered_by.insert(channel.into(), noticed);
         self.poll_from(at, channel, at);
@@ -162,7 +160,7 @@ impl Judge {
     fn blocked_until(&self, stock: &TrueStock, channel: Option<&str>) -> Millis {
         let until = stock.offers_of(channel).map(|(name, offer)| {
             let stalled = self.stalled_until.get(name).copied().unwrap_or(0);
-            let down = if self.down.contains_key(name) { Millis::MAX } else { 0 };
+            let down = if self.down.contains(name) { Millis::MAX } else { 0 };
             down.max(stalled).max(offer.unanswered_until())
         });
         until.max().unwrap_or(0)
@@ -344,7 +342,7 @@ impl Judge {
         for (name, target) in names.iter().zip(targets) {
             let Some(offer) = stock.offers.get_mut(name) else { continue };
             let (shown, expired) = (offer.shown(), expired(&mut offer.changes, at));
-            if self.is_measuring && !self.down.contains_key(name) {
+            if self.is_measuring && !self.down.contains(name) {
                 let mut fill = Figures::of_offer(span, shown, target);
                 if !is_split {
                     self.judge_fill(&mut fill, &stock, span, Some(name), shown - target);
@@ -416,7 +414,7 @@ impl Judge {
 
     fn sold(&mut self, at: Millis, item: &JudgedItem, channel: &str, units: Units) {
         let is_stalled = |name: &String| {
-            self.down.contains_key(name)
+            self.down.contains(name)
                 || self.stalled_until.get(name).is_some_and(|until| at < *until)
         };
         let is_down = self.stocks.get(item).is_some_and(|stock| {

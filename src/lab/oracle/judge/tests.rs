@@ -555,7 +555,7 @@ fn a_provisional_commitment_excuses_only_its_units_of_a_raise_on_its_way() {
     assert!(is_blamed(true, SECOND, 3));
 }
 
-// After an outage a hub may still be pausing, or fetching the orders of that time.
+// Right after an outage, a hub is still fetching the orders of that time.
 #[test]
 fn a_sale_may_lack_its_location_until_the_hub_has_recovered() {
     let is_blamed = |raised_at: Millis, quantity: Units| {
@@ -564,12 +564,12 @@ fn a_sale_may_lack_its_location_until_the_hub_has_recovered() {
         run.judge.up(31 * SECOND, "a");
         let unplaced =
             StockEvent::Unplaced { channel: "a".into(), units: -2, webhook: Webhook::Prompt };
-        run.sells(40 * SECOND, "a", 2).take(40 * SECOND, &unplaced).is_set(41 * SECOND, "b", 0);
+        run.sells(32 * SECOND, "a", 2).take(32 * SECOND, &unplaced).is_set(33 * SECOND, "b", 0);
         let missed = run.is_set(raised_at, "b", quantity).ends(2 * MINUTE).1;
         missed.contains("raised an offer above the stock")
     };
-    assert!(!is_blamed(MINUTE, 10));
-    assert!(is_blamed(MINUTE, 11) && is_blamed(MINUTE + 7 * SECOND, 10));
+    assert!(!is_blamed(40 * SECOND, 10));
+    assert!(is_blamed(40 * SECOND, 11) && is_blamed(42 * SECOND, 10));
 }
 
 // A hub cannot lower an offer against the channel's will, but it must try at once, and soon again.
@@ -738,4 +738,15 @@ fn only_a_service_without_a_safe_write_excuses_an_overwritten_payment() {
     };
     assert!(!is_blamed(false, SECOND));
     assert!(is_blamed(true, SECOND) && is_blamed(false, 6 * SECOND));
+}
+
+// A hub that pauses for longer after each failure must not earn a longer excuse.
+#[test]
+fn an_outage_excuses_only_the_window_of_a_sale_after_its_end() {
+    for (after, cause) in [(4, OversellCause::ChannelDown), (6, OversellCause::Late)] {
+        let mut run = Run::shared(1);
+        run.judge.down(0, "b");
+        run.sells(SECOND, "a", 1).judge.up(MINUTE, "b");
+        assert_eq!(run.sells(MINUTE + after * SECOND, "b", 1).oversold(2 * MINUTE), [(cause, 1)]);
+    }
 }

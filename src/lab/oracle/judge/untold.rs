@@ -53,9 +53,7 @@ impl Judge {
             let (excuse, until) = match webhook {
                 Webhook::Prompt => (Excuse::WebhookLate, at + window),
                 Webhook::Late(after) => (Excuse::WebhookLate, at + after + window),
-                Webhook::Lost if self.down.contains_key(channel) => {
-                    (Excuse::WebhookLost, Millis::MAX)
-                }
+                Webhook::Lost if self.down.contains(channel) => (Excuse::WebhookLost, Millis::MAX),
                 Webhook::Lost => (Excuse::WebhookLost, at + self.polled_within),
             };
             untold(excuse, leeway, Reach::All, until)
@@ -84,7 +82,7 @@ impl Judge {
                 let recovered = self.recovered_by.get(channel).copied().unwrap_or(0);
                 let until = match webhook {
                     Webhook::Lost => return Vec::new(),
-                    _ if self.down.contains_key(channel) => Millis::MAX,
+                    _ if self.down.contains(channel) => Millis::MAX,
                     Webhook::Prompt => recovered.max(at) + SALE_MS,
                     Webhook::Late(after) => recovered.max(at + after) + SALE_MS,
                 };
