@@ -8,7 +8,7 @@ use oracle::{
     Judge, JudgedItem, Millis, SellingChannel, SharingPolicy, StockEvent, Units, Verdict, Webhook,
 };
 
-use crate::feeds::OverwrittenSales;
+use crate::feeds::{CORRECTED_WITHIN, OverwrittenSales};
 use crate::incidents;
 use crate::plan::{MINUTE, Order, Plan, Setup, sku};
 
@@ -137,7 +137,8 @@ impl<'a> Offers<'a> {
         let excess = quantity - self.judge.available(&judged(sku)).max(0);
         let push = pushes.iter().rfind(|(_, pushed)| *pushed == quantity);
         if push.is_some_and(|(sent, _)| self.overwritten.landed(shop, sku, *sent, excess)) {
-            self.record(sku, &StockEvent::Unanswered { channel: self.name(shop), quantity });
+            let (channel, for_ms) = (self.name(shop), CORRECTED_WITHIN - SENT_WITHIN);
+            self.record(sku, &StockEvent::Unanswered { channel, quantity, for_ms });
         }
         self.record_shown(shop, sku);
     }

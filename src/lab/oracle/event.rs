@@ -171,6 +171,8 @@ pub enum StockEvent {
         channel: String,
         /// The quantity in the push.
         quantity: Units,
+        /// The longest time after which this marketplace applies such a push.
+        for_ms: Millis,
     },
     /// A customer wanted more units than the offer showed, and bought none.
     TurnedAway {

@@ -10,8 +10,6 @@ use crate::{Excuse, Millis, OversellCause, SharingPolicy, Units};
 
 /// The time within which polls and readings find a lost webhook or an edit by hand.
 pub(crate) const FOUND_MS: Millis = 660_000;
-/// How long a push that got no answer may still be applied.
-const UNANSWERED_MS: Millis = 60_000;
 /// The time within which a refused lowering is repeated.
 const REFUSED_MS: Millis = 20_000;
 
@@ -59,7 +57,7 @@ pub(crate) struct Offer {
     pub(crate) payments: Vec<(Millis, Units)>,
     /// The times at which pushes overwrote sales, with the units.
     overwritten: Vec<(Millis, Units)>,
-    /// The times and quantities of recent pushes that got no answer, oldest first.
+    /// The recent pushes that got no answer, oldest first: the end of each one's excuse, and its quantity.
     unanswered: Vec<(Millis, Units)>,
     /// Set if it has been wrong ever since an audit began.
     pub(crate) audited: Option<AuditedOffer>,
@@ -84,14 +82,14 @@ impl Offer {
         self.free.max(0)
     }
 
-    /// The time until which a push that got no answer may still be applied.
+    /// The time until which a push that got no answer may still be applied, and be corrected.
     pub(crate) fn unanswered_until(&self) -> Millis {
-        self.unanswered.last().map_or(0, |(since, _)| since + UNANSWERED_MS)
+        self.unanswered.last().map_or(0, |(until, _)| *until)
     }
 
-    pub(crate) fn unanswered(&mut self, at: Millis, quantity: Units) {
-        self.unanswered.retain(|(since, _)| at < since + UNANSWERED_MS);
-        self.unanswered.push((at, quantity));
+    pub(crate) fn unanswered(&mut self, at: Millis, quantity: Units, for_ms: Millis) {
+        self.unanswered.retain(|(until, _)| at < *until);
+        self.unanswered.push((at + for_ms + SALE_MS, quantity));
         self.changes.iter_mut().for_each(|change| change.is_excused = true);
     }
 
@@ -105,7 +103,7 @@ impl Offer {
     /// Returns true if its quantity may be that of a push that got no answer.
     fn shows_unanswered(&self, at: Millis) -> bool {
         let mut pushes = self.unanswered.iter();
-        pushes.any(|(since, sent)| at < since + UNANSWERED_MS && *sent == self.free + self.held)
+        pushes.any(|(until, sent)| at < *until && *sent == self.free + self.held)
     }
 }
 

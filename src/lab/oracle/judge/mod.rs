@@ -222,8 +222,8 @@ impl Judge {
                     offer.changes.iter_mut().for_each(|change| change.is_excused = true);
                 });
             }
-            StockEvent::Unanswered { channel, quantity } => {
-                self.with_offer(item, channel, |offer| offer.unanswered(at, *quantity));
+            StockEvent::Unanswered { channel, quantity, for_ms } => {
+                self.with_offer(item, channel, |offer| offer.unanswered(at, *quantity, *for_ms));
             }
             StockEvent::TurnedAway { channel, units } => {
                 let stock = self.stocks.get(item).map_or(0, |stock| stock.available_to(channel));

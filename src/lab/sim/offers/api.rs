@@ -29,13 +29,14 @@ const ROWS_MAX: usize = 100;
 /// Orders on one page.
 const PAGE: usize = 100;
 /// How long a caller waits for an answer.
-const TIMEOUT: Duration = Duration::from_secs(5);
+const TIMEOUT_MS: u64 = 5_000;
+const TIMEOUT: Duration = Duration::from_millis(TIMEOUT_MS);
+/// The longest time after which a marketplace applies a push whose caller has given up.
+pub(super) const APPLIED_LATE_MS_MAX: u64 = 20_000;
 /// Time from the answer until the quantity is shown, at marketplaces that answer first.
 const APPLIES_AFTER: Duration = Duration::from_millis(500);
 /// How many of a thousand pushes get no answer, if calls fail.
 const UNANSWERED: u64 = 20;
-/// The time from a call without an answer until the next one: the timeout, and a pause.
-const STALLS_MS: u64 = 6_000;
 /// How many of a thousand offers Walmart leaves out of an answer, if it leaves out any.
 const OMITTED: u64 = 10;
 
@@ -89,7 +90,7 @@ impl StorefrontApi {
             let (there, back) = (world.between(40, 200), world.between(30, 100));
             let (now, fate) = (world.now, fate(world, self.shop, !settings.is_empty()));
             if matches!(fate, CallFate::Unanswered | CallFate::Lost | CallFate::Late(_)) {
-                world.fronts().unanswered(now, self.shop, settings, now + STALLS_MS);
+                world.fronts().unanswered(now, self.shop, settings, now + TIMEOUT_MS);
             }
             CallPlan { fate, there, back, timeout: TIMEOUT, repeated_after: None }
         });
@@ -170,7 +171,7 @@ fn omits(world: &mut World, shop: usize) -> bool {
 fn fate(world: &mut World, shop: usize, is_setting: bool) -> CallFate {
     let (now, dice) = (world.now, world.dice.below(1_000));
     let kind = world.dice.below(100);
-    let late = world.between(1_000, 15_000);
+    let late = world.between(1_000, APPLIED_LATE_MS_MAX - TIMEOUT_MS);
     let fronts = world.fronts();
     if fronts.shop(shop).down_until > now {
         return CallFate::down();

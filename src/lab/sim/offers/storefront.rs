@@ -9,6 +9,7 @@ use marketplace::{
 use oracle::{JudgedItem, StockEvent, Webhook};
 use state::command::Fact;
 
+use super::api::APPLIED_LATE_MS_MAX;
 use super::judges::Judges;
 use super::kinds::{
     COUNTER, KINDS, StorefrontKind, judged_as, judged_channels, offer_at, offers, place_of,
@@ -416,7 +417,8 @@ impl Storefronts {
     /// Records that a push will get no answer, and that its sender waits for one until a time.
     pub(super) fn unanswered(&mut self, now: u64, shop: usize, rows: &[(String, i64)], until: u64) {
         for (offer, quantity) in rows {
-            let event = |channel| StockEvent::Unanswered { channel, quantity: *quantity };
+            let (quantity, for_ms) = (*quantity, APPLIED_LATE_MS_MAX);
+            let event = |channel| StockEvent::Unanswered { channel, quantity, for_ms };
             self.judge_offer(now, shop, offer, event);
         }
         let (names, until) = (judged_channels(self.shop(shop).kind), until - self.began);
