@@ -10,8 +10,6 @@ use crate::{Excuse, Millis, OversellCause, SharingPolicy, Units};
 
 /// The time within which polls and readings find a lost webhook or an edit by hand.
 pub(crate) const FOUND_MS: Millis = 660_000;
-/// The time within which a refused lowering is repeated.
-const REFUSED_MS: Millis = 20_000;
 
 /// One SKU at one location.
 #[derive(Debug, Default)]
@@ -387,9 +385,8 @@ impl TrueStock {
         // In `split`, one offer that shows too much lets any other sell the unit that does not exist.
         let of_others = || self.offers_of(judged).find_map(|(_, offer)| offer.above_cause);
         let mut rejections = self.offers_of(judged).filter_map(|(_, offer)| offer.refused_at);
-        let is_refused = rejections.any(|refused| {
-            (since..=since + SALE_MS).contains(&refused) && at <= refused + REFUSED_MS
-        });
+        let is_refused = rejections
+            .any(|refused| (since..=since + SALE_MS).contains(&refused) && at <= refused + SALE_MS);
         match own.or_else(of_others) {
             None | Some(OversellCause::SaleOverwritten) if is_recent => OversellCause::SameSeconds,
             Some(cause) => cause,

@@ -576,7 +576,7 @@ fn a_sale_may_lack_its_location_until_the_hub_has_recovered() {
 #[test]
 fn a_refused_lowering_excuses_an_oversell_until_its_retry() {
     use OversellCause::{Late, Refused};
-    for (refused, sold, cause) in [(2, 9, Refused), (2, 30, Late), (7, 9, Late)] {
+    for (refused, sold, cause) in [(2, 7, Refused), (2, 8, Late), (7, 9, Late)] {
         let mut run = Run::shared(1);
         run.sells(0, "a", 1).take(refused * SECOND, &StockEvent::Refused { channel: "b".into() });
         assert_eq!(run.sells(sold * SECOND, "b", 1).oversold(MINUTE), [(cause, 1)]);
