@@ -163,9 +163,14 @@ pub enum StockEvent {
     },
     /// The hub read an offer for the first time since another program changed it.
     Noticed { channel: String },
-    /// The marketplace refused a push, or denied that it has the offer. A hub need not raise the offer until a push
-    /// succeeds. It must still lower it.
+    /// The marketplace refused a push, or denied that it has the offer. It would take the next one.
     Refused { channel: String },
+    /// The marketplace refused a raise, and will refuse each one that is as large. It still takes lowerings.
+    Limited {
+        channel: String,
+        /// The largest raise that it takes.
+        raise_max: Units,
+    },
     /// A push gets no answer. The marketplace may apply it, now or later.
     Unanswered {
         channel: String,
@@ -206,6 +211,7 @@ impl StockEvent {
             | Self::Overwritten { channel, .. }
             | Self::Noticed { channel }
             | Self::Refused { channel }
+            | Self::Limited { channel, .. }
             | Self::Unanswered { channel, .. }
             | Self::TurnedAway { channel, .. } => Some(channel),
         }

@@ -45,6 +45,8 @@ pub(crate) struct Offer {
     pub(crate) held: Units,
     /// The time at which the marketplace last refused a push, if it has applied none since.
     pub(crate) refused_at: Option<Millis>,
+    /// The largest raise that the marketplace takes, if it refused a larger one and has applied no push since.
+    pub(crate) raise_max: Option<Units>,
     /// Changes of the offer's target, in `shared`.
     pub(crate) changes: Vec<PendingChange>,
     /// The time since when more units are on sale than there are.
@@ -167,10 +169,31 @@ impl TrueStock {
         channel: Option<&str>,
         difference: Units,
     ) -> Option<Excuse> {
-        if difference <= 0 && self.offers_of(channel).any(|(_, offer)| offer.refused_at.is_some()) {
-            return Some(Excuse::Refused);
+        if self.is_limited(channel, difference) {
+            Some(Excuse::Limited)
+        } else if difference <= 0 && at < self.refused_until(channel) {
+            Some(Excuse::Refused)
+        } else {
+            self.untold.excuse(at, channel, difference)
         }
-        self.untold.excuse(at, channel, difference)
+    }
+
+    /// Returns true if a marketplace's refusal explains a difference.
+    pub(crate) fn is_rejected(&self, at: Millis, channel: Option<&str>, difference: Units) -> bool {
+        matches!(self.excuse(at, channel, difference), Some(Excuse::Limited | Excuse::Refused))
+    }
+
+    /// Returns true if a marketplace would still refuse the raise that ends a difference. With a difference of 0 in
+    /// `split`, other offers have the units that it refused.
+    fn is_limited(&self, channel: Option<&str>, difference: Units) -> bool {
+        let mut limits = self.offers_of(channel).filter_map(|(_, offer)| offer.raise_max);
+        limits.any(|raise_max| difference == 0 || -difference > raise_max)
+    }
+
+    /// The time by which a refused raise must have been repeated.
+    fn refused_until(&self, channel: Option<&str>) -> Millis {
+        let refusals = self.offers_of(channel).filter_map(|(_, offer)| offer.refused_at);
+        refusals.max().map_or(0, |refused| refused + RETURN_MS)
     }
 
     /// The units of a difference that have no excuse, times the milliseconds between two times.
@@ -180,9 +203,10 @@ impl TrueStock {
         channel: Option<&str>,
         difference: Units,
     ) -> u128 {
-        let is_refused = self.offers_of(channel).any(|(_, offer)| offer.refused_at.is_some());
-        if difference == 0 || difference < 0 && is_refused {
+        if difference == 0 || self.is_limited(channel, difference) {
             return 0;
+        } else if difference < 0 {
+            from = from.max(self.refused_until(channel));
         }
         let mut sum = 0;
         while from < to {

@@ -69,10 +69,12 @@ impl fmt::Display for OversellCause {
 /// Why an offer may be wrong for a while. The excuses that last longest come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Excuse {
-    /// The marketplace refused a push. This excuses only an offer that shows too little.
-    Refused,
+    /// The marketplace's selling limit forbids the raise.
+    Limited,
     /// A person edited an offer, and the marketplace may still list an order or a receipt that explains it.
     PerhapsSold,
+    /// The marketplace has just refused a push. This excuses only an offer that shows too little.
+    Refused,
     /// A person or another program changed an offer of the SKU at the marketplace.
     Edited,
     /// A webhook of the SKU was lost.

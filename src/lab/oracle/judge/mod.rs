@@ -222,6 +222,9 @@ impl Judge {
                     offer.changes.iter_mut().for_each(|change| change.is_excused = true);
                 });
             }
+            StockEvent::Limited { channel, raise_max } => {
+                self.with_offer(item, channel, |offer| offer.raise_max = Some(*raise_max));
+            }
             StockEvent::Unanswered { channel, quantity, for_ms } => {
                 self.with_offer(item, channel, |offer| offer.unanswered(at, *quantity, *for_ms));
             }
@@ -354,8 +357,7 @@ impl Judge {
             if shown != target {
                 for mut change in expired {
                     change.excuse_by(shown, 0);
-                    change.is_excused |=
-                        stock.excuse(at, Some(name), shown - target) == Some(Excuse::Refused);
+                    change.is_excused |= stock.is_rejected(change.due, Some(name), shown - target);
                     self.note(name, |figures| figures.missed(&change));
                     self.note_late(&change, Some(name), item, (shown, target));
                 }
@@ -371,7 +373,7 @@ impl Judge {
             for mut change in expired(&mut stock.changes, at).into_iter().filter(|_| shown != total)
             {
                 change.excuse_by(shown, 0);
-                change.is_excused |= stock.excuse(at, None, shown - total) == Some(Excuse::Refused);
+                change.is_excused |= stock.is_rejected(change.due, None, shown - total);
                 self.verdict.whole.missed(&change);
                 self.note_late(&change, None, item, (shown, total));
             }
@@ -547,7 +549,7 @@ impl Judge {
         let Some(stock) = self.stocks.get_mut(item) else { return };
         let Some(offer) = stock.offers.get_mut(channel) else { return };
         let before = offer.shown();
-        (offer.free, offer.refused_at) = (quantity - offer.held, None);
+        (offer.free, offer.refused_at, offer.raise_max) = (quantity - offer.held, None, None);
         let (shown, is_raised) = (offer.shown(), offer.shown() > before);
         offer.changes.retain(|change| !change.is_in(shown, 0));
         offer.changes.iter_mut().for_each(|change| change.excuse_by(shown, 0));

@@ -438,14 +438,19 @@ fn sold_held_units_fail_a_run_and_count_towards_the_ceiling() {
 }
 
 #[test]
-fn a_refusal_excuses_no_offer_that_shows_too_much() {
-    let missed = |units| {
+fn a_refusal_excuses_too_little_only_while_it_would_be_repeated() {
+    let is_missed = |refusal: &StockEvent, units| {
         let mut run = Run::shared(5);
-        run.take(0, &StockEvent::Refused { channel: "b".into() });
-        run.take(0, &StockEvent::Adjusted { units }).is_set(SECOND, "a", 5 + units);
+        run.take(0, refusal).take(0, &StockEvent::Adjusted { units }).is_set(
+            SECOND,
+            "a",
+            5 + units,
+        );
         run.missed_with_faults(10 * MINUTE).contains("b shows 5")
     };
-    assert_eq!([100, -2].map(missed), [false, true]);
+    let limited = StockEvent::Limited { channel: "b".into(), raise_max: 3 };
+    assert_eq!([100, 3, -2].map(|units| is_missed(&limited, units)), [false, true, true]);
+    assert!(is_missed(&StockEvent::Refused { channel: "b".into() }, 100));
 }
 
 // Another program that empties one shop must not close the others for long.

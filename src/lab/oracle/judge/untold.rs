@@ -110,6 +110,7 @@ impl Judge {
             | StockEvent::Unconfirmed { .. }
             | StockEvent::Noticed { .. }
             | StockEvent::Refused { .. }
+            | StockEvent::Limited { .. }
             | StockEvent::Unanswered { .. }
             | StockEvent::TurnedAway { .. } => Vec::new(),
             StockEvent::Sold { units, webhook, .. } | StockEvent::Held { units, webhook, .. } => {

@@ -110,8 +110,7 @@ impl StorefrontApi {
         let later = self.manner() == SettingManner::AppliesLater;
         let set = move |fronts: &mut Storefronts, now: u64| {
             let set_one = |(offer, quantity): &(String, i64)| {
-                if fronts.is_over_limit(shop, offer, *quantity) {
-                    fronts.refused(now, shop, offer);
+                if fronts.refuses(now, shop, offer, *quantity) {
                     RowOutcome::Failed("the selling limit is exceeded".into())
                 } else if later {
                     apply_later(sim.clone(), shop, offer.clone(), *quantity);

@@ -349,16 +349,21 @@ impl Storefronts {
         Some(read)
     }
 
-    /// Returns true if a quantity is above the marketplace's selling limit.
-    pub(super) fn is_over_limit(&mut self, shop: usize, offer: &str, quantity: i64) -> bool {
+    /// Refuses a quantity if it is above the marketplace's selling limit, and returns true then.
+    pub(super) fn refuses(&mut self, now: u64, shop: usize, offer: &str, quantity: i64) -> bool {
         let has_limit = self.is_stocked && self.troubles.has(Trouble::Limit);
         let storefront = self.shop(shop);
-        has_limit
+        let is_over_limit = has_limit
             && storefront.kind.shop == ShopKind::Ebay
-            && storefront.shows(offer).is_some_and(|shown| quantity > shown + RAISE_MAX)
+            && storefront.shows(offer).is_some_and(|shown| quantity > shown + RAISE_MAX);
+        if is_over_limit {
+            let event = |channel| StockEvent::Limited { channel, raise_max: RAISE_MAX };
+            self.judge_offer(now, shop, offer, event);
+        }
+        is_over_limit
     }
 
-    /// Records that a marketplace refused a quantity, or left an offer out of its answer.
+    /// Records that a marketplace left an offer out of its answer.
     pub(super) fn refused(&mut self, now: u64, shop: usize, offer: &str) {
         self.judge_offer(now, shop, offer, |channel| StockEvent::Refused { channel });
     }
