@@ -20,9 +20,6 @@ const CEILING_SPLIT_PPM: Units = 5_000;
 const CEILING_MARGIN: Units = 4;
 /// The most units that may be turned away in `shared`.
 const TURNED_AWAY_SHARED_PPM: u64 = 1_000;
-/// The most changes that may be late without an excuse. Amazon applies a push after it has answered, and its own
-/// sales of a busy SKU can hide that.
-const LATE_PPM: u64 = 200;
 /// After this time without events, polls and readings have found everything but what a channel may still list.
 const ALL_FOUND_MS: Millis = FOUND_MS;
 /// After this time without events, only offers may be wrong about which the hub was never told.
@@ -75,7 +72,7 @@ pub fn misses(verdict: &Verdict, conditions: Conditions) -> Vec<String> {
 /// The misses among late changes, raises and sales.
 fn on_the_way(verdict: &Verdict, conditions: Conditions) -> Vec<String> {
     let (whole, mut misses) = (&verdict.whole, Vec::new());
-    if whole.late * WHOLE_PPM > whole.changes * LATE_PPM {
+    if whole.late > 0 {
         misses.push(format!("{} changes were late: {}", whole.late, examples(&verdict.late)));
     }
     if whole.raised_above_stock > 0 {
