@@ -81,7 +81,10 @@ fn main() -> Fallible<()> {
             if hardship != Hardship::CallLimits {
                 product.late.iter().for_each(|late| println!("  late: {late}"));
                 let has_faults = hardship == Hardship::LateWebhooks;
-                let of_row = misses(&product, Conditions { policy: row.policy, has_faults });
+                let mut of_row = misses(&product, Conditions { policy: row.policy, has_faults });
+                if has_faults {
+                    of_row.extend(oracle::misses_beside(&product, &plain));
+                }
                 missed.extend(of_row.into_iter().map(|what| format!("{name}: {what}")));
             }
         }

@@ -31,7 +31,7 @@ mod warehouses;
 pub use event::{JudgedItem, StockEvent, Webhook};
 pub use judge::Judge;
 pub use policy::{SellingChannel, SharingPolicy, WHOLE_PPM};
-pub use reach::{Conditions, misses};
+pub use reach::{Conditions, misses, misses_beside, needs_baseline};
 pub use table::heading;
 pub use verdict::{
     Excuse, Figures, LateChange, OversellCause, Verdict, WrongAtRest, WrongOffer, percent,

@@ -2,9 +2,7 @@
 
 use crate::policy::WHOLE_PPM;
 use crate::stock::FOUND_MS;
-use crate::{
-    Excuse, Figures, Millis, OversellCause, SharingPolicy, Units, Verdict, WrongOffer, percent,
-};
+use crate::{Excuse, Figures, Millis, OversellCause, SharingPolicy, Verdict, WrongOffer, percent};
 
 /// The least part of the target quantities that must be on sale: for each kind of channel in `shared`, and for all
 /// offers of a SKU together in `split`. The rest also bounds the units above the target. With faults, both bounds
@@ -13,11 +11,6 @@ const FILL_SHARED_PPM: u64 = 997_000;
 const FILL_SPLIT_PPM: u64 = 990_000;
 /// The most units that may be oversold in `shared`, where the last unit may be sold twice within seconds.
 const OVERSOLD_SHARED_PPM: u64 = 1_500;
-/// The most units that may be oversold with faults, whatever their causes.
-const CEILING_SHARED_PPM: Units = 30_000;
-const CEILING_SPLIT_PPM: Units = 5_000;
-/// Units on top of a ceiling. A short run has few last units, and one order can take several.
-const CEILING_MARGIN: Units = 4;
 /// The most units that may be turned away in `shared`.
 const TURNED_AWAY_SHARED_PPM: u64 = 1_000;
 /// After this time without events, polls and readings have found everything but what a channel may still list.
@@ -69,6 +62,35 @@ pub fn misses(verdict: &Verdict, conditions: Conditions) -> Vec<String> {
     misses
 }
 
+/// Returns true if only a baseline can tell whether a run with faults is good enough.
+#[must_use]
+pub fn needs_baseline(verdict: &Verdict) -> bool {
+    verdict.whole.avoidably_oversold() > 0 || verdict.rests.iter().any(|rest| rest.above() > 0)
+}
+
+/// Describes each figure in which a hub does not beat a baseline that had the same customers and faults. An excuse does not
+/// help here: the merchant must cancel each oversold order. Both verdicts should be the sums of several runs.
+#[must_use]
+pub fn misses_beside(verdict: &Verdict, baseline: &Verdict) -> Vec<String> {
+    let (oversold, plainly) =
+        (verdict.whole.avoidably_oversold(), baseline.whole.avoidably_oversold());
+    let mut misses = Vec::new();
+    if oversold > 0 && oversold >= plainly {
+        misses.push(format!(
+            "{oversold} units were oversold after faults, and by the baseline {plainly}"
+        ));
+    }
+    for (rest, plain) in verdict.rests.iter().zip(&baseline.rests) {
+        let (above, plainly, seconds) = (rest.above(), plain.above(), rest.after_ms / 1_000);
+        if above > plainly {
+            misses.push(format!(
+                "{above} offers are above their target after {seconds} s, and of the baseline {plainly}"
+            ));
+        }
+    }
+    misses
+}
+
 /// The misses among late changes, raises and sales.
 fn on_the_way(verdict: &Verdict, conditions: Conditions) -> Vec<String> {
     let (whole, mut misses) = (&verdict.whole, Vec::new());
@@ -95,16 +117,6 @@ fn on_the_way(verdict: &Verdict, conditions: Conditions) -> Vec<String> {
         };
         if !is_allowed {
             misses.push(format!("{units} units were oversold: {cause}"));
-        }
-    }
-    if conditions.has_faults {
-        let ppm = if conditions.policy.is_split() { CEILING_SPLIT_PPM } else { CEILING_SHARED_PPM };
-        let (oversold, sold) = (whole.oversold_units(), whole.sold);
-        let ceiling = sold * ppm / WHOLE_PPM.cast_signed() + CEILING_MARGIN;
-        if oversold > ceiling {
-            misses.push(format!(
-                "{oversold} of {sold} units were oversold, more than {ceiling} with any excuse"
-            ));
         }
     }
     if conditions.has_faults || conditions.policy.is_split() {

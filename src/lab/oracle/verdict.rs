@@ -154,6 +154,13 @@ impl Figures {
         self.oversold.values().sum()
     }
 
+    /// The oversold units without those that sold before any push could arrive. Only chance decides which hub has more of those.
+    pub(crate) fn avoidably_oversold(&self) -> Units {
+        let is_chance =
+            |cause| matches!(cause, OversellCause::SameSeconds | OversellCause::JustLost);
+        self.oversold.iter().filter(|(cause, _)| !is_chance(**cause)).map(|(_, units)| units).sum()
+    }
+
     /// The part of sold units that was sold beyond stock, in millionths.
     #[must_use]
     pub fn oversold_ppm(&self) -> u64 {
@@ -260,6 +267,12 @@ pub struct WrongAtRest {
 }
 
 impl WrongAtRest {
+    /// The number of wrong offers that show more than their target, with or without an excuse.
+    #[must_use]
+    pub fn above(&self) -> usize {
+        self.wrong.iter().filter(|wrong| wrong.shown > wrong.target).count()
+    }
+
     /// The wrong offers about which the hub could know.
     pub fn unexcused(&self) -> impl Iterator<Item = &WrongOffer> {
         self.wrong.iter().filter(|wrong| wrong.excuse.is_none())

@@ -1,7 +1,7 @@
 //! Short histories whose results can be computed by hand.
 
 use super::*;
-use crate::{Conditions, Webhook, misses, percent};
+use crate::{Conditions, Webhook, misses, misses_beside, needs_baseline, percent};
 
 const SECOND: Millis = 1_000;
 const MINUTE: Millis = 60 * SECOND;
@@ -429,12 +429,11 @@ fn held_units_are_on_sale_nowhere() {
 
 // If a hub that ignores holds reached the figures, a run with unpaid orders would prove nothing.
 #[test]
-fn sold_held_units_fail_a_run_and_count_towards_the_ceiling() {
+fn sold_held_units_fail_a_run() {
     let mut run = Run::shared(20);
     run.take(0, &StockEvent::Held { channel: "a".into(), units: 19, webhook: Webhook::Prompt });
     let missed = run.sells(MINUTE, "b", 10).missed_with_faults(MINUTE);
     assert!(missed.contains("9 units were oversold: held units on sale"), "{missed}");
-    assert!(missed.contains("more than 4 with any excuse"), "{missed}");
 }
 
 #[test]
@@ -590,19 +589,19 @@ fn a_refused_lowering_excuses_an_oversell_until_its_retry() {
 
 // Each unit may have an excuse, and the merchant still has to cancel all these orders.
 #[test]
-fn excused_oversells_have_a_ceiling() {
-    for (policy, ceiling) in
-        [(SharingPolicy::Shared, 34), (SharingPolicy::Split { low_share_ppm: LOW }, 9)]
-    {
-        for units in [ceiling, ceiling + 1] {
-            let mut run = Run::new(policy, 1_000 - units, &[("a", 1, 1_000 - units)]);
-            run.take(0, &StockEvent::Edited { channel: "a".into(), quantity: 1_000 })
-                .sells(SECOND, "a", 1_000);
-            assert_eq!(run.oversold(MINUTE), [(OversellCause::Edited, units)]);
-            let missed = run.missed_with_faults(MINUTE);
-            assert_eq!(missed.contains("oversold"), units > ceiling, "{missed}");
-        }
-    }
+fn excused_faults_must_be_fewer_than_those_of_the_baseline() {
+    let verdict = |sold: Units| {
+        let mut run = Run::new(SharingPolicy::Shared, 1, &[("a", 1, 1)]);
+        run.edits(0, "a", 5).sells(SECOND, "a", sold);
+        assert_eq!(run.missed_with_faults(MINUTE), "");
+        run.judge.verdict(MINUTE)
+    };
+    let missed = |sold, plainly| misses_beside(&verdict(sold), &verdict(plainly)).join("; ");
+    assert_eq!([missed(1, 1), missed(2, 3)], ["", ""]);
+    assert_eq!(missed(3, 3), "2 units were oversold after faults, and by the baseline 2");
+    assert_eq!(missed(1, 5), "1 offers are above their target after 60 s, and of the baseline 0");
+    assert!(needs_baseline(&verdict(1)) && needs_baseline(&verdict(5)));
+    assert!(!needs_baseline(&Verdict::default()));
 }
 
 impl Run {

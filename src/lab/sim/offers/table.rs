@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use oracle::{Verdict, misses};
+use oracle::{Verdict, misses, misses_beside, needs_baseline};
 
 use super::kinds::KINDS;
 use super::troubles::Troubles;
@@ -41,24 +41,23 @@ pub(crate) struct OfferOptions {
     /// With --offers: print the events of a SKU, and of its offer on a channel: `SKU-03`, `SKU-03,ebay`.
     #[arg(long, value_delimiter = ',', requires = "offers")]
     story: Vec<String>,
-    /// With --offers: omit the baseline, a simple hub that sets the newest target at each event.
+    /// With --offers: omit the baseline, a simple hub that sets the newest target at each event. With troubles and several
+    /// seeds, it still runs if units were oversold or offers stayed too high.
     #[arg(long, requires = "offers")]
     no_yardstick: bool,
 }
 
 impl OfferOptions {
-    /// One scene for each row. `is_calm` leaves out those with troubles.
+    /// One scene for each row of the product. `is_calm` leaves out those with troubles.
     fn scenes(&self, seed: u64, is_calm: bool) -> Vec<Scene> {
         let seconds = self.minutes.max(1) * 60;
-        // The yardstick knows one warehouse, and no pre-orders.
-        let has_yardstick = !self.no_yardstick && self.layout == Layout::default();
         let mut scenes = Vec::new();
         for policy in self.modes.iter().map(|mode| policy(mode == SPLIT)) {
             for &sales in &self.sales {
                 for &troubles in
                     self.troubles.iter().filter(|troubles| troubles.is_calm() || !is_calm)
                 {
-                    let scene = Scene {
+                    scenes.push(Scene {
                         seed,
                         sales,
                         seconds,
@@ -67,13 +66,40 @@ impl OfferOptions {
                         layout: self.layout,
                         audit_every: self.audit_every,
                         is_plain: false,
-                    };
-                    scenes.push(scene);
-                    scenes.extend(has_yardstick.then_some(Scene { is_plain: true, ..scene }));
+                    });
                 }
             }
         }
         scenes
+    }
+
+    /// Runs a scene with so many seeds, and prints the row of their sum. Also adds up the processor time.
+    fn pool(
+        &self,
+        scene: Scene,
+        seeds: u64,
+        time: &mut Duration,
+        say: &impl Fn(&str),
+    ) -> Result<Verdict, String> {
+        let mut verdict = Verdict::default();
+        let is_telling = !self.story.is_empty() && !scene.is_plain;
+        for n in 0..seeds.max(1) {
+            let found = simulate(Scene { seed: scene.seed.wrapping_add(n), ..scene }, is_telling)?;
+            if is_telling {
+                let late = found.verdict.late.iter().map(|late| format!("late: {late}"));
+                let faults = found.verdict.faults.iter().map(|fault| format!("fault: {fault}"));
+                let findings =
+                    found.verdict.findings.iter().map(|finding| format!("finding: {finding}"));
+                let is_about = |line: &String| self.story.iter().all(|word| line.contains(word));
+                let lines = found.story.into_iter().chain(late).chain(faults).chain(findings);
+                lines.filter(is_about).for_each(|line| say(&line));
+            }
+            verdict.add(found.verdict);
+            *time += found.processor_time;
+        }
+        let hub = if scene.is_plain { "plain" } else { "product" };
+        say(&verdict.row(&name(&scene), hub, &KINDS.map(|kind| kind.name)));
+        Ok(verdict)
     }
 }
 
@@ -90,32 +116,24 @@ pub(crate) fn run(
     say(&oracle::heading(&KINDS.map(|kind| kind.name)));
     let (mut missed, mut time) = (Vec::new(), Duration::ZERO);
     for scene in options.scenes(seed, is_calm) {
-        let mut verdict = Verdict::default();
-        let is_telling = !options.story.is_empty() && !scene.is_plain;
-        for n in 0..seeds.max(1) {
-            let found = simulate(Scene { seed: seed.wrapping_add(n), ..scene }, is_telling)?;
-            if is_telling {
-                let late = found.verdict.late.iter().map(|late| format!("late: {late}"));
-                let faults = found.verdict.faults.iter().map(|fault| format!("fault: {fault}"));
-                let findings =
-                    found.verdict.findings.iter().map(|finding| format!("finding: {finding}"));
-                let is_about = |line: &String| options.story.iter().all(|word| line.contains(word));
-                let lines = found.story.into_iter().chain(late).chain(faults).chain(findings);
-                lines.filter(is_about).for_each(|line| say(&line));
-            }
-            verdict.add(found.verdict);
-            time += found.processor_time;
-        }
-        let hub = if scene.is_plain { "plain" } else { "product" };
-        say(&verdict.row(&name(&scene), hub, &KINDS.map(|kind| kind.name)));
+        let mut verdict = options.pool(scene, seeds, &mut time, say)?;
         if scene.layout.preorders {
             // The ERP shows the stock on hand, most of which arrives in one second of such a run. Its changes must still be in time.
             verdict.kinds.remove("odoo");
         }
-        if !scene.is_plain {
-            let of_scene = misses(&verdict, scene.conditions()).into_iter();
-            missed.extend(of_scene.map(|what| format!("{}: {what}", name(&scene))));
+        let mut of_scene = misses(&verdict, scene.conditions());
+        let verdict = of_shops(verdict);
+        // A single run has too few faults for a comparison.
+        let is_compared = scene.conditions().has_faults && seeds > 1 && needs_baseline(&verdict);
+        // The yardstick knows one warehouse, and no pre-orders.
+        if scene.layout == Layout::default() && (is_compared || !options.no_yardstick) {
+            let baseline =
+                options.pool(Scene { is_plain: true, ..scene }, seeds, &mut time, say)?;
+            if is_compared {
+                of_scene.extend(misses_beside(&verdict, &of_shops(baseline)));
+            }
         }
+        missed.extend(of_scene.into_iter().map(|what| format!("{}: {what}", name(&scene))));
     }
     say(&format!("{:.1} s of processor time", time.as_secs_f64()));
     if missed.is_empty() {
@@ -126,6 +144,16 @@ pub(crate) fn run(
         say(&format!("missed: {what}"));
     }
     Err(format!("{} figures are not reached", missed.len()))
+}
+
+/// Drops the ERP's wrong quantities. They are no offers, and the baseline rewrites them at each sale without a need.
+fn of_shops(mut verdict: Verdict) -> Verdict {
+    for rest in &mut verdict.rests {
+        rest.wrong.retain(|wrong| {
+            KINDS.iter().any(|kind| kind.name == wrong.kind && !kind.shows_on_hand())
+        });
+    }
+    verdict
 }
 
 fn name(scene: &Scene) -> String {
