@@ -161,8 +161,10 @@ pub enum StockEvent {
         /// Its new quantity, held units included.
         quantity: Units,
     },
-    /// The hub read an offer for the first time since another program changed it.
+    /// The hub read the true quantity of an offer that a person or another program has changed.
     Noticed { channel: String },
+    /// A person answered that the hub's stock is right, and not the changed offer.
+    Rejected { channel: String },
     /// The marketplace refused a push, or denied that it has the offer. It would take the next one.
     Refused { channel: String },
     /// The marketplace refused a raise, and will refuse each one that is as large. It still takes lowerings.
@@ -210,6 +212,7 @@ impl StockEvent {
             | Self::Typed { channel, .. }
             | Self::Overwritten { channel, .. }
             | Self::Noticed { channel }
+            | Self::Rejected { channel }
             | Self::Refused { channel }
             | Self::Limited { channel, .. }
             | Self::Unanswered { channel, .. }

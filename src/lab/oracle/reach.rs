@@ -157,7 +157,9 @@ fn at_rest(verdict: &Verdict, has_faults: bool) -> Vec<String> {
     let wrong = verdict.rests.iter().filter_map(|rest| {
         let is_all_found = !has_faults && rest.after_ms >= CALM_MS || rest.after_ms >= ALL_FOUND_MS;
         let wrong: Vec<&WrongOffer> = if is_all_found {
-            let lasts = |excuse| matches!(excuse, Excuse::Limited | Excuse::PerhapsSold);
+            let lasts = |excuse| {
+                matches!(excuse, Excuse::Limited | Excuse::Undecided | Excuse::PerhapsSold)
+            };
             rest.wrong.iter().filter(|offer| !offer.excuse.is_some_and(lasts)).collect()
         } else if rest.after_ms >= ALL_TOLD_MS {
             rest.unexcused().collect()

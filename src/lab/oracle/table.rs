@@ -6,7 +6,7 @@ use crate::{Verdict, WrongAtRest, percent};
 #[must_use]
 pub fn heading(kinds: &[&str]) -> String {
     format!(
-        "{:<28} {:<7} {:>6} {:>7} {:>11} {:<26} {:>16} {:>9} {:>6} {:>10} {:>8} | {}",
+        "{:<28} {:<7} {:>6} {:>7} {:>11} {:<26} {:>16} {:>9} {:>6} {:>10} {:>8} {:>8} | {}",
         "run",
         "hub",
         "fill %",
@@ -18,6 +18,7 @@ pub fn heading(kinds: &[&str]) -> String {
         "turned",
         "unreported",
         "findings",
+        "needless",
         columns(kinds, str::to_string)
     )
 }
@@ -26,7 +27,7 @@ impl Verdict {
     /// The results of one hub in one run: fill; units above the target; units below and above it without an excuse;
     /// wrong offers by seconds after the last event; changes that were late, late with an excuse, and all; units
     /// oversold and sold; units turned away; unreported offers, of all that stayed wrong through an audit; findings;
-    /// fill by kind.
+    /// needless questions, and all; fill by kind.
     #[must_use]
     pub fn row(&self, run: &str, hub: &str, kinds: &[&str]) -> String {
         let whole = &self.whole;
@@ -38,7 +39,7 @@ impl Verdict {
         let causes = whole.oversold.iter().map(|(cause, units)| format!("  {units} {cause}"));
         let causes: Vec<String> = causes.collect();
         format!(
-            "{run:<28} {hub:<7} {:>6} {:>7} {:>11} {:<26} {:>16} {:>9} {:>6} {:>10} {:>8} | {}{}",
+            "{run:<28} {hub:<7} {:>6} {:>7} {:>11} {:<26} {:>16} {:>9} {:>6} {:>10} {:>8} {:>8} | {}{}",
             percent(whole.fill_ppm()),
             percent(whole.excess_ppm()),
             format!(
@@ -52,6 +53,7 @@ impl Verdict {
             whole.turned_away,
             format!("{}/{}", self.unreported.len(), self.unreported.len() + self.reported),
             self.findings.len(),
+            format!("{}/{}", self.needless.len(), self.questions),
             columns(kinds, fill),
             causes.concat(),
         )

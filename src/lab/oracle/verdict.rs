@@ -71,6 +71,8 @@ impl fmt::Display for OversellCause {
 pub enum Excuse {
     /// The marketplace's selling limit forbids the raise.
     Limited,
+    /// Only a person can tell the right quantity, and nobody has answered yet.
+    Undecided,
     /// A person edited an offer, and the marketplace may still list an order or a receipt that explains it.
     PerhapsSold,
     /// The marketplace has just refused a push. This excuses only an offer that shows too little.
@@ -299,6 +301,10 @@ pub struct Verdict {
     pub reported: usize,
     /// All findings of the hub's audits and their reasons for being incomplete, in words.
     pub findings: Vec<String>,
+    /// The number of questions that the hub asked a person.
+    pub questions: u64,
+    /// The questions that no edit and no other program caused, in words.
+    pub needless: Vec<String>,
 }
 
 impl Verdict {
@@ -324,6 +330,8 @@ impl Verdict {
         self.unreported.extend(other.unreported);
         self.reported += other.reported;
         self.findings.extend(other.findings);
+        self.questions += other.questions;
+        self.needless.extend(other.needless);
         for (kind, figures) in &other.kinds {
             self.kinds.entry(kind.clone()).or_default().add(figures);
         }

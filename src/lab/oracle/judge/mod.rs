@@ -213,6 +213,7 @@ impl Judge {
                 });
             }
             StockEvent::Noticed { .. }
+            | StockEvent::Rejected { .. }
             | StockEvent::Unplaced { .. }
             | StockEvent::NotRestocked { .. }
             | StockEvent::Unconfirmed { .. } => {}

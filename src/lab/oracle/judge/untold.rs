@@ -23,6 +23,12 @@ impl Judge {
                 written.until = written.until.min(at + WRITER_KNOWN_MS);
             }
         }
+        if matches!(event, StockEvent::Rejected { .. }) {
+            let events = stock.untold.of_channel(at, channel);
+            for decided in events.filter(|event| event.excuse == Excuse::Undecided) {
+                decided.until = decided.until.min(at + RETURN_MS);
+            }
+        }
         for event in events {
             let offers = stock.offers.iter_mut();
             let offers = offers.filter(|(name, _)| event.reach == Reach::All || *name == channel);
@@ -109,6 +115,7 @@ impl Judge {
             | StockEvent::Set { .. }
             | StockEvent::Unconfirmed { .. }
             | StockEvent::Noticed { .. }
+            | StockEvent::Rejected { .. }
             | StockEvent::Refused { .. }
             | StockEvent::Limited { .. }
             | StockEvent::Unanswered { .. }
@@ -146,12 +153,15 @@ impl Judge {
             }
             StockEvent::Overwritten { quantity, .. } => {
                 let by = edited_by(quantity);
-                let written =
-                    |reach| untold(Excuse::Edited, Leeway::of_change(-by), reach, at + FOUND_MS);
-                [Some(written(Reach::Own)), (by < 0).then(|| written(Reach::All))]
-                    .into_iter()
-                    .flatten()
-                    .collect()
+                let leeway = Leeway::of_change(-by);
+                if by >= 0 {
+                    return vec![untold(Excuse::Edited, leeway, Reach::Own, at + FOUND_MS)];
+                }
+                // No shop is raised for such a fall until a person has answered.
+                vec![
+                    untold(Excuse::Undecided, leeway, Reach::Own, Millis::MAX),
+                    untold(Excuse::Edited, leeway, Reach::All, at + FOUND_MS),
+                ]
             }
         }
     }

@@ -1,95 +1,183 @@
-//! A merchant who types deliveries and breakages into the shops' admins, and tells the hub nothing.
+//! A merchant who answers the hub's questions truthfully. With `edits`, the merchant also types deliveries and breakages into
+//! the shops' admins, and tells the hub nothing else.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cluster::codec;
 use marketplace::ShopKind;
 use marketplace::season::{SKUS, sku_name};
 use oracle::JudgedItem;
+use state::Command;
 use state::command::{ApiRequest, MovementRequest, Movements, StockCount};
 use state::ledger::MovementKind;
 use state::listing::ListingId;
-use state::sync::drift::AskReason;
-use state::{Command, Id};
 use tokio::time::sleep;
 
-use super::kinds::KINDS;
+use super::kinds::{KINDS, offer_of};
 use super::telling;
-use super::troubles::shop_of;
+use super::troubles::{Trouble, shop_of};
 use crate::LOCATION;
 use crate::actors::clients::requested;
 use crate::world::{Sim, World};
+use base::task;
 
-/// The shops in which the merchant works.
-pub(super) const EDITED: [ShopKind; 2] = [ShopKind::Shopify, ShopKind::WooCommerce];
-const EDITS_EVERY: Duration = Duration::from_secs(10);
+/// The shops in which the merchant works, with their settings of `edits`.
+pub(super) const EDITED: [(ShopKind, &str); 2] =
+    [(ShopKind::Shopify, "ask"), (ShopKind::WooCommerce, "accept")];
+/// The time between two edits, and between two looks at the questions.
+const ROUND: Duration = Duration::from_secs(10);
+/// How often in a round the merchant looks whether a shop shows the stock.
+const TRIES: u32 = 50;
 /// The least units of a delivery, and the most of a breakage.
 const DELIVERED_MIN: i64 = 12;
 const BROKEN_MAX: u64 = 4;
-/// The hub may ask about one in so many edits, besides those that overlap orders, about which it must ask.
-const ASKED_ONE_IN: usize = 4;
 /// The merchant does the requested counts this many rounds after the last customer, when all edits are recorded.
 const ROUNDS_UNTIL_COUNT: u32 = 60;
 
-/// Edits while customers buy. Each question gets the answer that the shop is right, so a false one creates or loses units too.
+/// The truth behind the last change of an offer that was no order and no push.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum EditTruth {
+    /// A person's mistake, or another program. The stock did not change.
+    Mistake,
+    /// The stock changed, and the ledger lacks that.
+    Unrecorded,
+    /// The stock changed, and the ledger has followed.
+    Recorded,
+}
+
+/// An open question about an offer.
+struct Question {
+    listing: ListingId,
+    number: u64,
+    units: i64,
+    shop: usize,
+    offer: String,
+}
+
+/// Looks at the questions in each round. With `faults` they stay unanswered, so that the lower numbers must hold.
 pub(super) async fn work(sim: Sim) {
-    let (mut typed, mut asked, mut calm_rounds) = (0, Vec::new(), 0);
+    let (mut seen, mut typed, mut calm_rounds) = (BTreeSet::new(), 0, 0);
     loop {
-        sleep(EDITS_EVERY).await;
+        sleep(ROUND).await;
         sim.with(|world| {
-            asked.extend(accept_drifts(world));
+            let troubles = world.fronts().troubles;
+            note_recorded(world);
+            for question in questions(world).iter().filter(|open| !seen.contains(&open.listing)) {
+                note_question(world, question);
+            }
+            if !troubles.has(Trouble::Faults) || troubles.has(Trouble::Edits) {
+                answer(world);
+            }
+            seen = questions(world).into_iter().map(|open| open.listing).collect();
+            if !troubles.has(Trouble::Edits) {
+                return;
+            }
             if world.fronts().is_selling {
-                edit(&sim, world, &sku_name(typed % SKUS));
+                task::spawn(edit(sim.clone(), sku_name(typed % SKUS)));
                 typed += 1;
                 return;
             }
             calm_rounds += 1;
             if calm_rounds == ROUNDS_UNTIL_COUNT {
-                asked.extend(count_on_request(world));
-            }
-            if asked.len() * ASKED_ONE_IN > typed {
-                let (count, which) = (asked.len(), asked.join(", "));
-                let how = format!("the merchant was asked about {count} of {typed} edits: {which}");
-                world.breaks("I8", how);
+                count_on_request(world);
             }
         });
     }
 }
 
-fn edit(sim: &Sim, world: &mut World, sku: &str) {
-    let Some(shop) = EDITED.get(world.any(EDITED.len())).copied().map(shop_of) else { return };
-    let units = if world.dice.below(2) == 0 {
-        DELIVERED_MIN + world.dice.below(40).cast_signed()
-    } else {
-        -1 - world.dice.below(BROKEN_MAX).cast_signed()
-    };
-    let (now, webhook) = (world.now, telling::fate(world, shop));
-    if let Some(fact) = world.fronts().type_in(now, shop, sku, units) {
-        telling::tell_quantity(sim, world, shop, fact, webhook);
+/// Answers all questions. Each mistake ends now, even one about which the hub never asked.
+pub(super) fn answer_at_last(world: &mut World) {
+    answer(world);
+    let (now, fronts) = (world.now, world.fronts());
+    for shop in 0..KINDS.len() {
+        for (offer, truth) in fronts.shop(shop).edited.clone() {
+            if truth == EditTruth::Mistake {
+                fronts.rejected(now, shop, &offer);
+            }
+        }
     }
 }
 
-/// Describes the accepted drifts that count towards the limit.
-fn accept_drifts(world: &mut World) -> Vec<String> {
-    let drifts = |world: &World| -> Vec<(u64, Option<AskReason>, Id)> {
-        let known = world.log.head.state.data().drifts.by_listing().entries().iter();
-        let of_edited = known.filter(|(ListingId { key, .. }, _)| {
-            KINDS.iter().any(|kind| kind.name == key.channel() && EDITED.contains(&kind.shop))
-        });
-        of_edited.map(|(id, drift)| (drift.number, drift.edit.reason, id.sku.clone())).collect()
-    };
-    let open = drifts(world);
-    for &(drift, ..) in &open {
-        world.commit(world.now, codec::encode(&Command::Decide { drift, accept: true }));
+/// Types a change of the stock, at a moment when the shop shows that stock. At any other, no hub could tell whether the number
+/// includes the other shops' latest sales.
+async fn edit(sim: Sim, sku: String) {
+    let (shop, units) = sim.with(|world| {
+        let shop = EDITED.get(world.any(EDITED.len())).map_or(0, |(kind, _)| shop_of(*kind));
+        let units = if world.dice.below(2) == 0 {
+            DELIVERED_MIN + world.dice.below(40).cast_signed()
+        } else {
+            -1 - world.dice.below(BROKEN_MAX).cast_signed()
+        };
+        (shop, units)
+    });
+    for _ in 0..TRIES {
+        if sim.with(|world| world.fronts().shows_stock(shop, &sku)) {
+            return sim.with(|world| {
+                let (now, webhook) = (world.now, telling::fate(world, shop));
+                if let Some(fact) = world.fronts().type_in(now, shop, &sku, units) {
+                    telling::tell_quantity(&sim, world, shop, fact, webhook);
+                }
+            });
+        }
+        sleep(ROUND / TRIES).await;
     }
-    let left = drifts(world);
-    let asked = open.iter().filter(|one| one.1 != Some(AskReason::Busy) && !left.contains(one));
-    asked.map(|(_, reason, sku)| format!("{sku} ({reason:?})")).collect()
 }
 
-/// Counts the SKUs for which the hub asks, and describes each request.
-fn count_on_request(world: &mut World) -> Vec<String> {
-    let mut counted = Vec::new();
+fn questions(world: &World) -> Vec<Question> {
+    let data = world.log.head.state.data();
+    let open = data.drifts.by_listing().entries().iter().filter_map(|(id, drift)| {
+        let shop = KINDS.iter().position(|kind| kind.name == id.channel())?;
+        let offer = offer_of(&data.listing(id.channel(), &id.key.name(&id.sku))?.spec);
+        Some(Question {
+            listing: id.clone(),
+            number: drift.number,
+            units: drift.units,
+            shop,
+            offer,
+        })
+    });
+    open.collect()
+}
+
+/// Notes the typed changes that the ledger has by now. A further question about them is needless.
+fn note_recorded(world: &mut World) {
+    for shop in EDITED.map(|(kind, _)| shop_of(kind)) {
+        let edited = world.fronts().shop(shop).edited.clone();
+        for (sku, _) in edited.into_iter().filter(|(_, truth)| *truth == EditTruth::Unrecorded) {
+            let level = world.log.head.state.data().level(&sku, LOCATION);
+            let (recorded, fronts) = (level.map(|level| level.on_hand), world.fronts());
+            if recorded == Some(fronts.judges.on_hand(&JudgedItem::new(&sku, LOCATION))) {
+                fronts.shop(shop).edited.insert(sku, EditTruth::Recorded);
+            }
+        }
+    }
+}
+
+fn note_question(world: &mut World, Question { listing, units, shop, offer, .. }: &Question) {
+    let (now, fronts) = (world.now, world.fronts());
+    fronts.questions += 1;
+    if fronts.shop(*shop).edited.get(offer).is_none_or(|truth| *truth == EditTruth::Recorded) {
+        let (channel, at) = (listing.channel(), now - fronts.began);
+        fronts.needless.push(format!("{channel} at {at} ms: {units:+} of {offer}"));
+    }
+}
+
+/// Answers "the shop is right" where the stock has really changed, and "my stock is right" everywhere else.
+fn answer(world: &mut World) {
+    for Question { number, shop, offer, .. } in questions(world) {
+        let (now, fronts) = (world.now, world.fronts());
+        let truth = fronts.shop(shop).edited.get(&offer).copied();
+        if truth == Some(EditTruth::Mistake) {
+            fronts.rejected(now, shop, &offer);
+        }
+        let accept = truth == Some(EditTruth::Unrecorded);
+        world.commit(now, codec::encode(&Command::Decide { drift: number, accept }));
+    }
+}
+
+/// Counts the SKUs for which the hub asks.
+fn count_on_request(world: &mut World) {
     for sku in (0..SKUS).map(sku_name) {
         let data = world.log.head.state.data();
         let Some(level) = data.level(&sku, LOCATION).filter(|level| data.needs_count(level)) else {
@@ -105,7 +193,6 @@ fn count_on_request(world: &mut World) -> Vec<String> {
         let asked = ApiRequest::Movements(Movements { atomic: false, movements: vec![count] });
         let request = Command::Request { idempotency: None, request: asked, token: None };
         world.commit(world.now, codec::encode(&request));
-        counted.push(format!("{sku} (count)"));
+        world.fronts().questions += 1;
     }
-    counted
 }

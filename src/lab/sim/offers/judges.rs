@@ -18,6 +18,7 @@ pub(super) struct Judges {
     /// Judges channels that show the stock on hand. Nothing is shipped in a run, so that is everything that was
     /// received.
     on_hand: Judge,
+    pub(super) is_split: bool,
 }
 
 fn judge(
@@ -82,6 +83,7 @@ impl Judges {
         Self {
             on_sale: judge(policy, |kind| !kind.shows_on_hand(), opening),
             on_hand: judge(SharingPolicy::Shared, StorefrontKind::shows_on_hand, opening),
+            is_split: policy.is_split(),
         }
     }
 
@@ -92,9 +94,13 @@ impl Judges {
         {
             self.on_hand.take(at, item, &StockEvent::Received { units: *units });
         }
-        // Typed units are on hand too.
-        let channel =
-            if matches!(event, StockEvent::Typed { .. }) { None } else { event.channel() };
+        // Typed units are on hand too, and a reading or an answer ends the excuses of all offers.
+        let channel = match event {
+            StockEvent::Typed { .. } | StockEvent::Noticed { .. } | StockEvent::Rejected { .. } => {
+                None
+            }
+            _ => event.channel(),
+        };
         let is_of = |shows_on_hand: bool| {
             let is_named = |kind: &&StorefrontKind| {
                 channel.is_some_and(|name| judged_channels(kind).iter().any(|known| known == name))
@@ -112,6 +118,11 @@ impl Judges {
     /// The units of an item that can truly be sold.
     pub(super) fn available(&self, item: &JudgedItem) -> i64 {
         self.on_sale.available(item)
+    }
+
+    /// The units of an item that are truly on hand.
+    pub(super) fn on_hand(&self, item: &JudgedItem) -> i64 {
+        self.on_hand.available(item)
     }
 
     /// Runs `act` on each judge.

@@ -14,7 +14,7 @@
 //! | `audits` | the nodes' audits as the judges learn of them |
 //! | `telling` | webhooks on their way |
 //! | `troubles` | what goes wrong in a run |
-//! | `edits` | a merchant who works in the shops' admins |
+//! | `edits` | a merchant who answers questions, and works in the shops' admins |
 //! | `warehouses` | several warehouses, and goods that are on their way |
 //! | `plain` | the yardstick: a simple hub that sets the newest target at each event |
 //! | `table` | the printed table |
@@ -67,6 +67,8 @@ const NODE_SKEW_MS: u64 = 2_000;
 /// Units of each SKU that are received after the last customer, and how long until every offer must show them.
 const LAST_RECEIPT: i64 = 25;
 const RECEIPT_SHOWN_S: u64 = 310;
+/// The time until every offer must show the units that an answer has released.
+const ANSWER_SHOWN_S: u64 = 60;
 /// The number of the first of these receipts, above those of all events.
 const LAST_RECEIPTS: usize = usize::MAX / 2;
 /// The time for a periodic rebalance: a sale's window for its lowerings, and one for the raises that wait for them.
@@ -175,8 +177,9 @@ fn config(scene: Scene) -> Result<Config, String> {
              api = {{ base_url = \"https://{name}.invalid\", refresh_token = \"unused\", \
              location_id = \"{WAREHOUSE}\" }}\n"
         );
-        if scene.troubles.has(Trouble::Edits) && edits::EDITED.contains(&kind.shop) {
-            text += "edits = \"accept\"\n";
+        let edited = edits::EDITED.iter().find(|(shop, _)| *shop == kind.shop);
+        if let Some((_, mode)) = edited.filter(|_| scene.troubles.has(Trouble::Edits)) {
+            let _ = writeln!(text, "edits = \"{mode}\"");
         }
         if layout.sells_from(kind) != [LOCATION] {
             let _ = writeln!(text, "sells_from = {:?}", layout.sells_from(kind));
@@ -233,7 +236,13 @@ async fn whole(
     sleep_until(end).await;
     judged(&sim, Judge::end);
     sim.with(|world| world.fronts().is_selling = false);
-    look(&sim, end + troubles::aftermath(troubles), scene.looks()).await;
+    let rests_from = end + troubles::aftermath(troubles);
+    look(&sim, rests_from, scene.looks()).await;
+    if troubles.has(Trouble::Faults) || troubles.has(Trouble::Writer) {
+        sim.with(edits::answer_at_last);
+        let answered_s = rests_from.elapsed().as_secs().next_multiple_of(60);
+        look(&sim, rests_from, &[answered_s + ANSWER_SHOWN_S]).await;
+    }
     if troubles.is_calm() {
         // Nobody buys after these receipts, so shares are judged to the unit.
         for sku in 0..SKUS {
@@ -247,7 +256,8 @@ async fn whole(
     let verdict = sim.with(|world| {
         let (now, fronts) = (world.now, world.fronts());
         let findings = std::mem::take(&mut fronts.findings);
-        Verdict { findings, ..fronts.judges.verdict(now - fronts.began) }
+        let (questions, needless) = (fronts.questions, std::mem::take(&mut fronts.needless));
+        Verdict { findings, questions, needless, ..fronts.judges.verdict(now - fronts.began) }
     });
     Ok((verdict, story))
 }

@@ -1,6 +1,6 @@
 //! The marketplaces of a run for the judge, which gets all their events.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use marketplace::{
@@ -10,6 +10,7 @@ use oracle::{JudgedItem, StockEvent, Webhook};
 use state::command::Fact;
 
 use super::api::APPLIED_LATE_MS_MAX;
+use super::edits::EditTruth;
 use super::judges::Judges;
 use super::kinds::{
     COUNTER, KINDS, StorefrontKind, judged_as, judged_channels, offer_at, offers, place_of,
@@ -60,6 +61,10 @@ pub(crate) struct Storefronts {
     pub(super) plain: Option<PlainHub>,
     /// The findings of the nodes' audits, in words.
     pub(super) findings: Vec<String>,
+    /// The number of questions that the nodes have asked.
+    pub(super) questions: u64,
+    /// The questions that no edit and no other program caused, in words.
+    pub(super) needless: Vec<String>,
     orders: u64,
 }
 
@@ -74,8 +79,8 @@ pub(super) struct Storefront {
     /// How long its readings lack a setting.
     lag_ms: u64,
     offers: Vec<String>,
-    /// The offers that another program has set, and that nobody has read since.
-    overwritten: BTreeSet<String>,
+    /// The offers that a person or another program has changed.
+    pub(super) edited: BTreeMap<String, EditTruth>,
     /// The units that each offer had ever sold at the pusher's last reading. Only eBay reports them.
     pub(super) sold: BTreeMap<String, i64>,
     /// The recent settings of each offer, if nothing but a lagging reading confirms them.
@@ -104,9 +109,8 @@ impl Storefront {
         let options = ShopOptions { items, reading_lag, ..ShopOptions::new(kind.name, kind.shop) };
         let book = OrderBook::new(&options);
         let answers_first = kind.shop.setting_manner() == SettingManner::AppliesLater;
-        let (overwritten, unconfirmed) =
-            (BTreeSet::new(), (lags && answers_first).then(BTreeMap::new));
-        let sold = BTreeMap::new();
+        let unconfirmed = (lags && answers_first).then(BTreeMap::new);
+        let (edited, sold) = (BTreeMap::new(), BTreeMap::new());
         Self {
             kind,
             book,
@@ -114,7 +118,7 @@ impl Storefront {
             down_until: 0,
             lag_ms,
             offers,
-            overwritten,
+            edited,
             sold,
             unconfirmed,
         }
@@ -204,6 +208,8 @@ impl Storefronts {
             is_stocked: false,
             plain: None,
             findings: Vec::new(),
+            questions: 0,
+            needless: Vec::new(),
             orders: 0,
         }
     }
@@ -337,10 +343,11 @@ impl Storefronts {
 
     /// The pusher reads a quantity.
     pub(super) fn read(&mut self, now: u64, shop: usize, offer: &str) -> Option<i64> {
-        if self.shop(shop).overwritten.remove(offer) {
+        let storefront = self.shop(shop);
+        let read = storefront.reading(offer, now)?;
+        if storefront.edited.contains_key(offer) && storefront.shows(offer) == Some(read) {
             self.judge_offer(now, shop, offer, |channel| StockEvent::Noticed { channel });
         }
-        let read = self.shop(shop).reading(offer, now)?;
         let storefront = self.shop(shop);
         if storefront.kind.shop == ShopKind::Ebay {
             let item = storefront.book.item_of(offer).ok()?;
@@ -374,7 +381,7 @@ impl Storefronts {
             self.shop(shop).show(&offer, quantity, now);
             let event = |channel| StockEvent::Overwritten { channel, quantity };
             self.judge_offer(now, shop, &offer, event);
-            self.shop(shop).overwritten.insert(offer);
+            self.shop(shop).edited.insert(offer, EditTruth::Mistake);
         }
     }
 
@@ -430,6 +437,18 @@ impl Storefronts {
         self.judges.each(|judge| names.iter().for_each(|name| judge.stalls(name, until)));
     }
 
+    /// Returns true if an offer shows all units that can truly be sold. In `split`, no offer has to.
+    pub(super) fn shows_stock(&mut self, shop: usize, offer: &str) -> bool {
+        let stock = self.judges.available(&JudgedItem::new(offer, LOCATION));
+        let book = &self.shop(shop).book;
+        book.item_of(offer).is_ok_and(|item| book.on_sale(item) == stock) || self.judges.is_split
+    }
+
+    /// The merchant answers that the stock is right, and not an offer's edit.
+    pub(super) fn rejected(&mut self, now: u64, shop: usize, offer: &str) {
+        self.judge_offer(now, shop, offer, |channel| StockEvent::Rejected { channel });
+    }
+
     /// A person adds delivered units to an offer, or takes broken ones off. Returns the fact of its webhook.
     pub(super) fn type_in(
         &mut self,
@@ -441,6 +460,7 @@ impl Storefronts {
         let storefront = self.shop(shop);
         let quantity = Some(storefront.shows(offer)? + units).filter(|quantity| *quantity >= 0)?;
         storefront.show(offer, quantity, now);
+        storefront.edited.insert(offer.into(), EditTruth::Unrecorded);
         let location = place_of(storefront.kind, offer).map(Into::into);
         let version = storefront.clock(now).cast_unsigned();
         self.judge_offer(now, shop, offer, |channel| StockEvent::Typed { channel, units });
@@ -453,6 +473,7 @@ impl Storefronts {
         let (item, channel) = judged_as(storefront.kind, sku);
         let quantity = (storefront.shows(sku).unwrap_or(0) + by).max(0);
         if storefront.show(sku, quantity, now) {
+            storefront.edited.insert(sku.into(), EditTruth::Mistake);
             self.judge(now, &item, &StockEvent::Edited { channel, quantity });
         }
     }

@@ -90,9 +90,11 @@ impl OfferOptions {
                 let faults = found.verdict.faults.iter().map(|fault| format!("fault: {fault}"));
                 let findings =
                     found.verdict.findings.iter().map(|finding| format!("finding: {finding}"));
+                let needless =
+                    found.verdict.needless.iter().map(|question| format!("needless: {question}"));
                 let is_about = |line: &String| self.story.iter().all(|word| line.contains(word));
                 let lines = found.story.into_iter().chain(late).chain(faults).chain(findings);
-                lines.filter(is_about).for_each(|line| say(&line));
+                lines.chain(needless).filter(is_about).for_each(|line| say(&line));
             }
             verdict.add(found.verdict);
             *time += found.processor_time;

@@ -56,7 +56,7 @@ pub(super) enum Trouble {
     Copies,
     /// Flash sales whose webhooks are all lost.
     Flash,
-    /// The merchant types deliveries and breakages into shops that accept edits. Webhooks are late and lost.
+    /// The merchant types deliveries and breakages into two shops. Webhooks are late and lost.
     Edits,
 }
 
@@ -140,9 +140,7 @@ pub(super) fn start(sim: &Sim, troubles: Troubles, lasts: Duration) {
     if troubles.has(Trouble::Writer) {
         task::spawn(overwrite(sim.clone(), lasts / 4));
     }
-    if troubles.has(Trouble::Edits) {
-        task::spawn(super::edits::work(sim.clone()));
-    }
+    task::spawn(super::edits::work(sim.clone()));
     if troubles.has(Trouble::Flash) {
         task::spawn(flash_sale(sim.clone(), ShopKind::Shopify, lasts / 3));
         task::spawn(flash_sale(sim.clone(), ShopKind::WooCommerce, lasts * 2 / 3));
