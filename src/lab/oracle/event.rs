@@ -143,7 +143,21 @@ pub enum StockEvent {
         /// The time by which readings lag.
         for_ms: Millis,
     },
-    /// A person changed an offer at the marketplace. There is no webhook about it.
+    /// A person lowered an offer by mistake. There is no webhook about it. No hub can tell that from a loss, so the units
+    /// count as gone until the edit is [rejected](Self::Rejected).
+    Lowered {
+        channel: String,
+        /// The units that were taken off.
+        units: Units,
+    },
+    /// Like [`Lowered`](Self::Lowered), but offers may show either number: they show the stock on hand, or the hub must
+    /// guess the warehouse.
+    Doubted {
+        channel: String,
+        /// The units that were taken off.
+        units: Units,
+    },
+    /// A person raised an offer by mistake. There is no webhook about it.
     Edited {
         channel: String,
         /// Its new quantity, held units included.
@@ -208,6 +222,8 @@ impl StockEvent {
             | Self::Set { channel, .. }
             | Self::Unconfirmed { channel, .. }
             | Self::NotRestocked { channel, .. }
+            | Self::Lowered { channel, .. }
+            | Self::Doubted { channel, .. }
             | Self::Edited { channel, .. }
             | Self::Typed { channel, .. }
             | Self::Overwritten { channel, .. }

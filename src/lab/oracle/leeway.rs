@@ -49,6 +49,19 @@ pub(crate) struct Untold {
     pub(crate) until: Millis,
     /// True for a sale that its channel's quantity shows, because no push has overwritten it.
     pub(crate) is_readable: bool,
+    /// Set for an edit that the hub has not read yet.
+    pub(crate) unread: Option<UnreadEdit>,
+}
+
+/// An edit that the next reading can show.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum UnreadEdit {
+    /// The offer was raised. Offers must be right within this time of the reading.
+    Raise(Millis),
+    /// The offer was lowered, with the same time.
+    Fall(Millis),
+    /// The offer was lowered by mistake. If that is hidden from the hub, both numbers are right until a person answers.
+    Mistake,
 }
 
 /// The untold events of one item.

@@ -13,7 +13,7 @@ const FILL_SPLIT_PPM: u64 = 990_000;
 const OVERSOLD_SHARED_PPM: u64 = 1_500;
 /// The most units that may be turned away in `shared`.
 const TURNED_AWAY_SHARED_PPM: u64 = 1_000;
-/// After this time without events, polls and readings have found everything but what a channel may still list.
+/// After this time without events, polls and readings have found everything that needs no person.
 const ALL_FOUND_MS: Millis = FOUND_MS;
 /// After this time without events, only offers may be wrong about which the hub was never told.
 const ALL_TOLD_MS: Millis = 60_000;
@@ -157,9 +157,7 @@ fn at_rest(verdict: &Verdict, has_faults: bool) -> Vec<String> {
     let wrong = verdict.rests.iter().filter_map(|rest| {
         let is_all_found = !has_faults && rest.after_ms >= CALM_MS || rest.after_ms >= ALL_FOUND_MS;
         let wrong: Vec<&WrongOffer> = if is_all_found {
-            let lasts = |excuse| {
-                matches!(excuse, Excuse::Limited | Excuse::Undecided | Excuse::PerhapsSold)
-            };
+            let lasts = |excuse| matches!(excuse, Excuse::Limited | Excuse::Undecided);
             rest.wrong.iter().filter(|offer| !offer.excuse.is_some_and(lasts)).collect()
         } else if rest.after_ms >= ALL_TOLD_MS {
             rest.unexcused().collect()

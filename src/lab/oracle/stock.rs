@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::change::{ADJUSTMENT_MS, PendingChange, RETURN_MS, SALE_MS};
-use crate::leeway::{Leeway, UntoldEvents};
+use crate::leeway::{Leeway, Reach, Untold, UntoldEvents};
 use crate::policy::{SellingChannel, WHOLE_PPM};
 use crate::warehouses::Warehouses;
 use crate::{Excuse, Millis, OversellCause, SharingPolicy, Units};
@@ -32,6 +32,8 @@ pub(crate) struct TrueStock {
     /// Units that recent receipts added, with their times.
     gains: Vec<(Millis, Units)>,
     pub(crate) untold: UntoldEvents,
+    /// The units that were taken off each channel by mistake. `available` lacks them until a person answers.
+    pub(crate) mistaken: BTreeMap<String, Units>,
     /// The time at which stock was last received, if the hub can have heard of no sale since.
     pub(crate) received: Option<Millis>,
 }
@@ -55,6 +57,8 @@ pub(crate) struct Offer {
     pub(crate) above_cause: Option<OversellCause>,
     /// The times and units of recent payments that a push can overwrite, because the service has no safe write.
     pub(crate) payments: Vec<(Millis, Units)>,
+    /// The time until which a cancellation may have raised it without the hub's knowledge.
+    pub(crate) restocked_until: Millis,
     /// The times at which pushes overwrote sales, with the units.
     overwritten: Vec<(Millis, Units)>,
     /// The recent pushes that got no answer, oldest first: the end of each one's excuse, and its quantity.
@@ -95,7 +99,7 @@ impl Offer {
 
     /// How many units of sales since a time no reading can show. The order of an overwritten sale explains the units
     /// of another: an earlier one, or one before the next reading.
-    fn hidden_since(&self, since: Millis) -> Units {
+    pub(crate) fn hidden_since(&self, since: Millis) -> Units {
         let pushes = self.overwritten.iter().filter(|(at, _)| since <= at + SALE_MS);
         pushes.map(|(_, units)| units).sum()
     }
@@ -233,10 +237,17 @@ impl TrueStock {
         sales.chain(returns).map(|(until, units)| (until, Leeway::of_change(units)))
     }
 
-    /// The units of orders and confirmations that may still be on their way to the hub.
-    pub(crate) fn in_transit(&self, at: Millis) -> Leeway {
+    /// The units that an audit of a channel cannot find: orders and confirmations that may still be on their way to the
+    /// hub, another channel's unread decrease, and a decrease of which both numbers are right.
+    pub(crate) fn in_transit(&self, at: Millis, channel: &str) -> Leeway {
         let due = self.due().filter(|(until, _)| at < *until).map(|(_, leeway)| leeway);
-        let untold = self.untold.at(at).filter(|event| event.excuse >= Excuse::WebhookLost);
+        let is_unseen_edit = |event: &Untold| {
+            event.excuse == Excuse::Undecided || event.channel != channel && event.leeway.more > 0
+        };
+        let untold = self.untold.at(at).filter(|event| {
+            event.excuse >= Excuse::WebhookLost
+                || event.reach == Reach::All && is_unseen_edit(event)
+        });
         due.chain(untold.map(|event| event.leeway)).fold(Leeway::default(), Leeway::plus)
     }
 
@@ -284,7 +295,7 @@ impl TrueStock {
     }
 
     /// The units sold within the last seconds: on other channels, and on this one.
-    fn sold_lately(&self, at: Millis, channel: &str) -> (Units, Units) {
+    pub(crate) fn sold_lately(&self, at: Millis, channel: &str) -> (Units, Units) {
         let lately = self.on_the_way.iter().filter(|(sold, ..)| sold + SALE_MS >= at);
         lately.fold((0, 0), |(elsewhere, here), (_, by, units)| {
             if by == channel { (elsewhere, here + units) } else { (elsewhere + units, here) }

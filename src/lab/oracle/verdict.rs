@@ -73,8 +73,6 @@ pub enum Excuse {
     Limited,
     /// Only a person can tell the right quantity, and nobody has answered yet.
     Undecided,
-    /// A person edited an offer, and the marketplace may still list an order or a receipt that explains it.
-    PerhapsSold,
     /// The marketplace has just refused a push. This excuses only an offer that shows too little.
     Refused,
     /// A person or another program changed an offer of the SKU at the marketplace.

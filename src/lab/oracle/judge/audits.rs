@@ -89,7 +89,8 @@ impl Judge {
         let stock = self.stocks.get(item)?;
         let (shown, target) = self.shown_and_target(stock, channel);
         let difference = shown - target;
-        (stock.in_transit(at).excused(difference) < difference.abs()).then_some(difference.signum())
+        (stock.in_transit(at, channel).excused(difference) < difference.abs())
+            .then_some(difference.signum())
     }
 
     fn shown_and_target(&self, stock: &TrueStock, channel: &str) -> (Units, Units) {

@@ -1,6 +1,7 @@
 //! Takes events in order of time, and compares the offers with their targets.
 
 mod audits;
+mod edits;
 mod untold;
 mod warehouses;
 
@@ -28,10 +29,6 @@ pub struct Judge {
     recovered_by: BTreeMap<String, Millis>,
     /// The time within which polls find the order of a lost webhook, while its channel is up.
     polled_within: Millis,
-    /// The time that each channel may take to list an order.
-    listed_within: BTreeMap<String, Millis>,
-    /// Channels that also list receipts.
-    with_receipts: BTreeSet<String>,
     /// Channels whose service can compare and set, or add a difference.
     with_safe_writes: BTreeSet<String>,
     stocks: BTreeMap<JudgedItem, TrueStock>,
@@ -61,8 +58,6 @@ impl Judge {
             stalled_until: BTreeMap::new(),
             recovered_by: BTreeMap::new(),
             polled_within: FOUND_MS,
-            listed_within: BTreeMap::new(),
-            with_receipts: BTreeSet::new(),
             with_safe_writes: BTreeSet::new(),
             stocks: BTreeMap::new(),
             is_measuring: false,
@@ -85,16 +80,6 @@ impl Judge {
     pub fn offer(&mut self, channel: &str, item: &JudgedItem, shown: Units) {
         let offer = Offer::new(shown);
         self.stocks.entry(item.clone()).or_default().offers.insert(channel.into(), offer);
-    }
-
-    /// Says how long a channel may take to list an order. For this time, units that are missing there may be sold.
-    pub fn lists_within(&mut self, channel: &str, within: Millis) {
-        self.listed_within.insert(channel.into(), within);
-    }
-
-    /// Says that a channel also lists receipts, as an ERP does. Until it can have, additional units there may be real.
-    pub fn lists_receipts(&mut self, channel: &str) {
-        self.with_receipts.insert(channel.into());
     }
 
     /// Says that a channel's service can compare and set, or add a difference. A push then need not overwrite anything.
@@ -179,10 +164,10 @@ impl Judge {
             StockEvent::Adjusted { units } => {
                 self.change(at, item, *units, &adjusted, |stock| stock.add(None, *units));
             }
-            StockEvent::Typed { channel, units } => {
-                let cut = Cut { by: Some(channel), ..adjusted };
-                self.change(at, item, *units, &cut, |stock| stock.add(None, *units));
-            }
+            StockEvent::Typed { channel, units } => self.typed(at, item, channel, *units),
+            StockEvent::Lowered { channel, units } => self.lowered(at, item, channel, *units),
+            StockEvent::Noticed { channel } => self.noticed(at, item, channel),
+            StockEvent::Rejected { channel } => self.rejected(at, item, channel),
             StockEvent::Stored { .. }
             | StockEvent::Announced { .. }
             | StockEvent::Committed { .. } => {
@@ -199,7 +184,7 @@ impl Judge {
             StockEvent::Cancelled { channel, units, is_restocked, .. } => {
                 self.cancelled(at, item, channel, *is_restocked, *units);
             }
-            StockEvent::Copied { channel, units, .. } => {
+            StockEvent::Copied { channel, units, .. } | StockEvent::Doubted { channel, units } => {
                 self.with_offer(item, channel, |offer| offer.free -= units);
             }
             StockEvent::Set { channel, quantity } => self.set(at, item, channel, *quantity),
@@ -212,9 +197,7 @@ impl Judge {
                     offer.free = quantity - offer.held;
                 });
             }
-            StockEvent::Noticed { .. }
-            | StockEvent::Rejected { .. }
-            | StockEvent::Unplaced { .. }
+            StockEvent::Unplaced { .. }
             | StockEvent::NotRestocked { .. }
             | StockEvent::Unconfirmed { .. } => {}
             StockEvent::Refused { channel } => {
@@ -478,7 +461,13 @@ impl Judge {
     ) {
         let cut = Cut { by: is_restocked.then_some(channel), window: RETURN_MS };
         self.change(at, item, units, &cut, |stock| stock.add(Some(channel), units));
-        self.stocks.entry(item.clone()).or_default().cancelled(at, units);
+        let stock = self.stocks.entry(item.clone()).or_default();
+        stock.cancelled(at, units);
+        let untold = stock.untold.of_channel(at, channel).filter(|event| event.since == at);
+        let told_by = untold.map(|event| event.until).fold(at + RETURN_MS, Millis::max);
+        if let Some(offer) = stock.offers.get_mut(channel) {
+            offer.restocked_until = offer.restocked_until.max(told_by.min(at + FOUND_MS));
+        }
     }
 
     /// Changes the available stock, and with it the targets of all offers.
@@ -546,6 +535,9 @@ impl Judge {
 
     /// Records a quantity that was set through the API.
     fn set(&mut self, at: Millis, item: &JudgedItem, channel: &str, quantity: Units) {
+        if !self.with_safe_writes.contains(channel) {
+            self.note_blind_push(at, item, channel);
+        }
         let policy = self.policy;
         let Some(stock) = self.stocks.get_mut(item) else { return };
         let Some(offer) = stock.offers.get_mut(channel) else { return };

@@ -225,20 +225,64 @@ fn an_oversell_has_a_cause() {
     assert_eq!(run.oversold(2 * MINUTE), [(OversellCause::Edited, 1)]);
 }
 
+/// A run in which a person has taken 2 of 5 units off `a` by mistake.
+fn lowered_by_mistake() -> Run {
+    let mut run = Run::shared(5);
+    run.judge.writes_safely("a");
+    run.take(0, &StockEvent::Lowered { channel: "a".into(), units: 2 });
+    run
+}
+
+fn noticed() -> StockEvent {
+    StockEvent::Noticed { channel: "a".into() }
+}
+
+// No hub can tell a mistake from a broken unit, so no timer may put it back on sale.
 #[test]
-fn units_taken_off_may_be_sold_where_purchases_are_listed_once_paid() {
-    let misses_after = |quantity: Units, minutes: Millis| {
-        let mut run = Run::shared(5);
-        run.judge.lists_within("a", 60 * MINUTE);
-        run.take(0, &StockEvent::Edited { channel: "a".into(), quantity });
-        run.judge.rest(minutes * MINUTE, minutes * MINUTE);
-        let verdict = run.judge.verdict(minutes * MINUTE);
-        let missed = misses(&verdict, Conditions { policy: run.policy, has_faults: true });
-        missed.iter().filter(|what| what.contains("wrong after")).count()
+fn a_decrease_is_true_from_its_reading_until_its_answer() {
+    assert_eq!(lowered_by_mistake().missed_with_faults(4 * MINUTE), "");
+    let missed = lowered_by_mistake().take(SECOND, &noticed()).missed_with_faults(MINUTE);
+    assert!(missed.contains("b shows 5 of MUG at main, and should show 3"), "{missed}");
+    let raised = |is_answered: bool| {
+        let mut run = lowered_by_mistake();
+        run.take(SECOND, &noticed()).is_set(2 * SECOND, "b", 3);
+        if is_answered {
+            run.take(90 * MINUTE, &StockEvent::Rejected { channel: "a".into() });
+        }
+        run.is_set(90 * MINUTE, "a", 5).is_set(90 * MINUTE, "b", 5).missed_with_faults(99 * MINUTE)
     };
-    assert_eq!((misses_after(4, 12), misses_after(4, 72)), (0, 1));
-    // Units that were added are no purchase.
-    assert_eq!(misses_after(6, 12), 1);
+    assert_eq!(raised(true), "");
+    assert!(
+        raised(false).contains("2 pushes raised an offer above the stock"),
+        "{}",
+        raised(false)
+    );
+}
+
+// A restock may make up for the missing units before any reading shows them.
+#[test]
+fn a_hidden_decrease_leaves_both_numbers_right() {
+    let missed = |quantity: Units| {
+        let (mut run, channel, webhook) = (lowered_by_mistake(), "a".into(), Webhook::Prompt);
+        run.take(SECOND, &StockEvent::Cancelled { channel, units: 2, is_restocked: true, webhook });
+        run.take(2 * SECOND, &noticed()).is_set(3 * SECOND, "b", quantity);
+        run.missed_with_faults(20 * MINUTE)
+    };
+    assert_eq!([5, 7].map(missed), ["", ""]);
+    assert!(missed(8).contains("b shows 8"), "{}", missed(8));
+}
+
+#[test]
+fn an_increase_is_excused_until_its_reading() {
+    let is_missed = |is_read: bool| {
+        let mut run = Run::shared(5);
+        run.edits(0, "a", 9);
+        if is_read {
+            run.take(SECOND, &noticed());
+        }
+        run.missed_with_faults(MINUTE).contains("a shows 9")
+    };
+    assert_eq!([false, true].map(is_missed), [false, true]);
 }
 
 #[test]

@@ -1,14 +1,10 @@
 //! The excuse that each event gives a hub: how many units, for which offers, and for how long.
 
 use super::Judge;
-use crate::change::{RETURN_MS, SALE_MS};
-use crate::leeway::{Leeway, Reach, Untold};
+use crate::change::{ADJUSTMENT_MS, RETURN_MS, SALE_MS};
+use crate::leeway::{Leeway, Reach, UnreadEdit, Untold};
 use crate::stock::FOUND_MS;
 use crate::{Excuse, JudgedItem, Millis, StockEvent, Units, Webhook};
-
-/// How long other channels may be lowered once the hub has read what another program wrote. By then the hub has seen
-/// that many offers fell, and that no order explains it.
-const WRITER_KNOWN_MS: Millis = 60_000;
 
 impl Judge {
     /// Records the excuse that an event gives. The event is not applied yet.
@@ -16,19 +12,6 @@ impl Judge {
         let Some(channel) = event.channel() else { return };
         let events = self.untold_of(at, item, channel, event);
         let Some(stock) = self.stocks.get_mut(item) else { return };
-        if matches!(event, StockEvent::Noticed { .. }) {
-            let is_written =
-                |event: &&mut Untold| event.excuse == Excuse::Edited && event.reach == Reach::All;
-            for written in stock.untold.of_channel(at, channel).filter(is_written) {
-                written.until = written.until.min(at + WRITER_KNOWN_MS);
-            }
-        }
-        if matches!(event, StockEvent::Rejected { .. }) {
-            let events = stock.untold.of_channel(at, channel);
-            for decided in events.filter(|event| event.excuse == Excuse::Undecided) {
-                decided.until = decided.until.min(at + RETURN_MS);
-            }
-        }
         for event in events {
             let offers = stock.offers.iter_mut();
             let offers = offers.filter(|(name, _)| event.reach == Reach::All || *name == channel);
@@ -54,6 +37,11 @@ impl Judge {
             since: at,
             until,
             is_readable: matches!(event, StockEvent::Sold { .. }),
+            unread: None,
+        };
+        let of_edit = |leeway, reach, edit| Untold {
+            unread: Some(edit),
+            ..untold(Excuse::Edited, leeway, reach, at + FOUND_MS)
         };
         let of_order = |webhook: Webhook, leeway: Leeway, window: Millis| {
             let (excuse, until) = match webhook {
@@ -134,34 +122,34 @@ impl Judge {
             | StockEvent::HoldEnded { units, webhook, .. } => {
                 vec![of_order(webhook, Leeway::of_change(units), RETURN_MS)]
             }
-            StockEvent::Edited { quantity, .. } => {
-                let by = edited_by(quantity);
-                let leeway = Leeway::of_change(-by);
-                // Units that are gone may be sold, so all offers may lack them. A surplus is on one offer only.
-                let reach = if by < 0 { Reach::All } else { Reach::Own };
-                let may_be_listed = by < 0 || self.with_receipts.contains(channel);
-                match self.listed_within.get(channel) {
-                    Some(within) if may_be_listed => {
-                        vec![untold(Excuse::PerhapsSold, leeway, reach, at + within + FOUND_MS)]
-                    }
-                    _ => vec![untold(Excuse::Edited, leeway, reach, at + FOUND_MS)],
-                }
-            }
-            StockEvent::Typed { units, .. } => {
-                let until = at + FOUND_MS + self.listed_within.get(channel).unwrap_or(&0);
-                vec![untold(Excuse::Edited, Leeway::of_change(units), Reach::All, until)]
-            }
-            StockEvent::Overwritten { quantity, .. } => {
-                let by = edited_by(quantity);
-                let leeway = Leeway::of_change(-by);
-                if by >= 0 {
-                    return vec![untold(Excuse::Edited, leeway, Reach::Own, at + FOUND_MS)];
-                }
-                // No shop is raised for such a fall until a person has answered.
+            // The first such offer looks like a loss. The units of the other channels return once the hub has seen more.
+            StockEvent::Overwritten { quantity, .. } if edited_by(quantity) < 0 => {
+                let leeway = Leeway::of_change(-edited_by(quantity));
                 vec![
+                    // No shop is raised for such a fall until a person has answered.
                     untold(Excuse::Undecided, leeway, Reach::Own, Millis::MAX),
-                    untold(Excuse::Edited, leeway, Reach::All, at + FOUND_MS),
+                    of_edit(leeway, Reach::All, UnreadEdit::Fall(RETURN_MS)),
                 ]
+            }
+            StockEvent::Edited { quantity, .. } | StockEvent::Overwritten { quantity, .. } => {
+                let leeway = Leeway::of_change(-edited_by(quantity));
+                vec![of_edit(leeway, Reach::Own, UnreadEdit::Raise(SALE_MS))]
+            }
+            StockEvent::Lowered { units, .. } => {
+                vec![of_edit(Leeway::of_change(-units), Reach::All, UnreadEdit::Mistake)]
+            }
+            StockEvent::Doubted { units, .. } => {
+                vec![untold(Excuse::Undecided, Leeway::of_change(units), Reach::All, Millis::MAX)]
+            }
+            // Missing units go off sale without a person's answer. A delivery waits for it, and so does the stock on hand,
+            // whose judge does not have the edited channel.
+            StockEvent::Typed { units, .. } => {
+                let edit = match units {
+                    1.. => UnreadEdit::Raise(ADJUSTMENT_MS),
+                    _ if self.channels.contains_key(channel) => UnreadEdit::Fall(SALE_MS),
+                    _ => UnreadEdit::Fall(ADJUSTMENT_MS),
+                };
+                vec![of_edit(Leeway::of_change(units), Reach::All, edit)]
             }
         }
     }

@@ -12,7 +12,7 @@ use state::Command;
 use state::command::{ApiRequest, MovementRequest, Movements, StockCount};
 use state::ledger::MovementKind;
 use state::listing::ListingId;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::kinds::{KINDS, offer_of};
 use super::telling;
@@ -29,6 +29,8 @@ pub(super) const EDITED: [(ShopKind, &str); 2] =
 const ROUND: Duration = Duration::from_secs(10);
 /// How often in a round the merchant looks whether a shop shows the stock.
 const TRIES: u32 = 50;
+/// The time that buyers at eBay have to pay, and the 5 minutes of an adjustment.
+const PAID_WITHIN: Duration = Duration::from_secs(3_600 + 300);
 /// The least units of a delivery, and the most of a breakage.
 const DELIVERED_MIN: i64 = 12;
 const BROKEN_MAX: u64 = 4;
@@ -86,7 +88,20 @@ pub(super) async fn work(sim: Sim) {
     }
 }
 
-/// Answers all questions. Each mistake ends now, even one about which the hub never asked.
+/// Waits for the questions about decreases at eBay, which lists a purchase only once it is paid.
+pub(super) async fn await_questions(sim: &Sim) {
+    let (shop, until) = (shop_of(ShopKind::Ebay), Instant::now() + PAID_WITHIN);
+    let is_unasked = |world: &mut World| {
+        let open = questions(world);
+        let is_asked = |offer: &String| open.iter().any(|it| it.shop == shop && it.offer == *offer);
+        world.fronts().plain.is_none() && !world.fronts().shop(shop).lowered.iter().all(is_asked)
+    };
+    while Instant::now() < until && sim.with(is_unasked) {
+        sleep(ROUND).await;
+    }
+}
+
+/// Answers all questions. Each mistake ends now, so units about which the hub never asked fail the run.
 pub(super) fn answer_at_last(world: &mut World) {
     answer(world);
     let (now, fronts) = (world.now, world.fronts());

@@ -5,12 +5,8 @@ use oracle::{Judge, JudgedItem, SellingChannel, SharingPolicy, StockEvent, Verdi
 use super::kinds::{KINDS, StorefrontKind, judged_as, judged_channels, offers};
 use super::warehouses::Layout;
 
-/// The three minutes that a marketplace has to list an order, and the minute until the next poll.
-const LISTED_WITHIN_MS: u64 = 240_000;
 /// The minute until the next poll, the seconds until an order is listed, and those of the poll and the push.
 const POLLED_WITHIN_MS: u64 = 70_000;
-/// The marketplace that lists a purchase only once it is paid, and the time in milliseconds that buyers have.
-const LISTS_ONCE_PAID: (&str, u64) = ("ebay", 3_600_000);
 
 /// The judges of one run.
 pub(super) struct Judges {
@@ -37,22 +33,9 @@ fn judge(
     });
     let mut judge = Judge::new(policy, channels.collect());
     judge.polls_within(POLLED_WITHIN_MS);
-    for kind in kinds() {
-        for name in judged_channels(kind) {
-            judge.lists_within(&name, LISTED_WITHIN_MS);
-            if kind.has_safe_write() {
-                judge.writes_safely(&name);
-            }
-            if kind.shows_on_hand() {
-                judge.lists_receipts(&name);
-            }
-        }
+    for name in kinds().filter(|kind| kind.has_safe_write()).flat_map(judged_channels) {
+        judge.writes_safely(&name);
     }
-    for kind in KINDS.iter().filter(|kind| !are_meant(kind)) {
-        judge.lists_within(kind.name, LISTED_WITHIN_MS);
-    }
-    let (name, within) = LISTS_ONCE_PAID;
-    judge.lists_within(name, within);
     for (item, units) in opening {
         let stock = layout.opening(item, *units);
         judge.stock(item, stock.first().map_or(0, |(_, units)| *units));
@@ -109,8 +92,17 @@ impl Judges {
             kind.is_none_or(|kind| kind.shows_on_hand() == shows_on_hand)
         };
         for (judge, shows_on_hand) in [(&mut self.on_sale, false), (&mut self.on_hand, true)] {
-            if is_of(shows_on_hand) {
-                judge.take(at, item, event);
+            match event {
+                _ if is_of(shows_on_hand) => judge.take(at, item, event),
+                // Units that are off sale may still count as on hand.
+                StockEvent::Lowered { channel, units } if shows_on_hand => {
+                    let event = StockEvent::Doubted { channel: channel.clone(), units: *units };
+                    judge.take(at, item, &event);
+                }
+                StockEvent::Lowered { .. } | StockEvent::Doubted { .. } => {
+                    judge.take(at, item, event);
+                }
+                _ => {}
             }
         }
     }

@@ -67,6 +67,8 @@ const NODE_SKEW_MS: u64 = 2_000;
 /// Units of each SKU that are received after the last customer, and how long until every offer must show them.
 const LAST_RECEIPT: i64 = 25;
 const RECEIPT_SHOWN_S: u64 = 310;
+/// The time within which polls and readings find every difference.
+const ALL_FOUND_S: u64 = 660;
 /// The time until every offer must show the units that an answer has released.
 const ANSWER_SHOWN_S: u64 = 60;
 /// The number of the first of these receipts, above those of all events.
@@ -123,17 +125,7 @@ impl Scene {
 
     /// The seconds after the last customer at which all offers are judged.
     const fn looks(&self) -> &'static [u64] {
-        if self.troubles.has(Trouble::Faults) {
-            // An edit by hand may be an order until marketplaces have listed theirs, and until buyers must have paid.
-            &[60, 660, 900, 4_320]
-        } else if self.troubles.has(Trouble::Edits) {
-            // All excuses have ended by the last look, so a unit that was created or lost fails the run.
-            &[60, 960]
-        } else if self.troubles.is_calm() {
-            &[30, 60]
-        } else {
-            &[60, 660]
-        }
+        if self.troubles.is_calm() { &[30, 60] } else { &[60, ALL_FOUND_S] }
     }
 }
 
@@ -236,12 +228,13 @@ async fn whole(
     sleep_until(end).await;
     judged(&sim, Judge::end);
     sim.with(|world| world.fronts().is_selling = false);
-    let rests_from = end + troubles::aftermath(troubles);
-    look(&sim, rests_from, scene.looks()).await;
+    look(&sim, end + troubles::aftermath(troubles), scene.looks()).await;
     if troubles.has(Trouble::Faults) || troubles.has(Trouble::Writer) {
+        edits::await_questions(&sim).await;
         sim.with(edits::answer_at_last);
-        let answered_s = rests_from.elapsed().as_secs().next_multiple_of(60);
-        look(&sim, rests_from, &[answered_s + ANSWER_SHOWN_S]).await;
+        // The wait differs between seeds, so it does not count as time at rest. The figures could not be added up otherwise.
+        let since = Instant::now() - Duration::from_secs(ALL_FOUND_S);
+        look(&sim, since, &[ALL_FOUND_S + ANSWER_SHOWN_S]).await;
     }
     if troubles.is_calm() {
         // Nobody buys after these receipts, so shares are judged to the unit.

@@ -81,6 +81,8 @@ pub(super) struct Storefront {
     offers: Vec<String>,
     /// The offers that a person or another program has changed.
     pub(super) edited: BTreeMap<String, EditTruth>,
+    /// The offers that a person has lowered by mistake.
+    pub(super) lowered: Vec<String>,
     /// The units that each offer had ever sold at the pusher's last reading. Only eBay reports them.
     pub(super) sold: BTreeMap<String, i64>,
     /// The recent settings of each offer, if nothing but a lagging reading confirms them.
@@ -118,6 +120,7 @@ impl Storefront {
             down_until: 0,
             lag_ms,
             offers,
+            lowered: Vec::new(),
             edited,
             sold,
             unconfirmed,
@@ -467,15 +470,21 @@ impl Storefronts {
         Some(Fact::Shown { listing: offer.into(), sku: None, location, quantity, version })
     }
 
-    /// A person edits a quantity at the marketplace.
+    /// A person edits a quantity at the marketplace by mistake.
     pub(super) fn edit(&mut self, now: u64, shop: usize, sku: &str, by: i64) {
         let storefront = self.shop(shop);
         let (item, channel) = judged_as(storefront.kind, sku);
-        let quantity = (storefront.shows(sku).unwrap_or(0) + by).max(0);
-        if storefront.show(sku, quantity, now) {
-            storefront.edited.insert(sku.into(), EditTruth::Mistake);
-            self.judge(now, &item, &StockEvent::Edited { channel, quantity });
-        }
+        let Some(shown) = storefront.shows(sku) else { return };
+        let quantity = (shown + by).max(0);
+        storefront.show(sku, quantity, now);
+        storefront.edited.insert(sku.into(), EditTruth::Mistake);
+        storefront.lowered.extend((quantity < shown).then(|| sku.into()));
+        let event = match shown - quantity {
+            ..=0 => StockEvent::Edited { channel, quantity },
+            units if self.layout.divides(&item) => StockEvent::Doubted { channel, units },
+            units => StockEvent::Lowered { channel, units },
+        };
+        self.judge(now, &item, &event);
     }
 }
 
