@@ -1,16 +1,17 @@
 //! Formats a verdict as a row of a table.
 
-use crate::{Verdict, WrongAtRest, percent};
+use crate::{Verdict, WHOLE_PPM, WrongAtRest, percent};
 
 /// The heading of the table. It has a column with the fill of each of these kinds of channel.
 #[must_use]
 pub fn heading(kinds: &[&str]) -> String {
     format!(
-        "{:<28} {:<7} {:>6} {:>7} {:>11} {:<26} {:>16} {:>9} {:>6} {:>10} {:>8} {:>8} | {}",
+        "{:<28} {:<7} {:>6} {:>7} {:>11} {:>11} {:<26} {:>16} {:>9} {:>6} {:>10} {:>8} {:>8} | {}",
         "run",
         "hub",
         "fill %",
         "above %",
+        "excused %",
         "unexcused %",
         "wrong at rest",
         "late",
@@ -24,7 +25,7 @@ pub fn heading(kinds: &[&str]) -> String {
 }
 
 impl Verdict {
-    /// The results of one hub in one run: fill; units above the target; units below and above it without an excuse;
+    /// The results of one hub in one run: fill; units above the target; units below and above it with and without an excuse;
     /// wrong offers by seconds after the last event; changes that were late, late with an excuse, and all; units
     /// oversold and sold; units turned away; unreported offers, of all that stayed wrong through an audit; findings;
     /// needless questions, and all; fill by kind.
@@ -39,9 +40,14 @@ impl Verdict {
         let causes = whole.oversold.iter().map(|(cause, units)| format!("  {units} {cause}"));
         let causes: Vec<String> = causes.collect();
         format!(
-            "{run:<28} {hub:<7} {:>6} {:>7} {:>11} {:<26} {:>16} {:>9} {:>6} {:>10} {:>8} {:>8} | {}{}",
+            "{run:<28} {hub:<7} {:>6} {:>7} {:>11} {:>11} {:<26} {:>16} {:>9} {:>6} {:>10} {:>8} {:>8} | {}{}",
             percent(whole.fill_ppm()),
             percent(whole.excess_ppm()),
+            format!(
+                "-{}/+{}",
+                percent((WHOLE_PPM - whole.fill_ppm()).saturating_sub(whole.short_unexcused_ppm())),
+                percent(whole.excess_ppm().saturating_sub(whole.excess_unexcused_ppm()))
+            ),
             format!(
                 "-{}/+{}",
                 percent(whole.short_unexcused_ppm()),
