@@ -34,7 +34,8 @@ pub use policy::{SellingChannel, SharingPolicy, WHOLE_PPM};
 pub use reach::{Conditions, misses, misses_beside, needs_baseline};
 pub use table::heading;
 pub use verdict::{
-    Excuse, Figures, LateChange, OversellCause, Verdict, WrongAtRest, WrongOffer, percent,
+    Coincidence, Excuse, Figures, LateChange, OversellCause, Verdict, WrongAtRest, WrongOffer,
+    percent,
 };
 
 /// Milliseconds, by one clock for all events.

@@ -85,6 +85,30 @@ pub enum Excuse {
     Unconfirmed,
 }
 
+/// Two events at one offer, of which one can hide the other. A test that is about one must see that it occurred.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Coincidence {
+    /// A sale while an unanswered push may still be applied.
+    SaleAtUnansweredPush,
+    /// A sale after a cancellation whose webhook is late or lost.
+    SaleAtUntoldRestock,
+    /// A restock while no reading can show the last lowering.
+    RestockAtUnconfirmedLowering,
+    /// A restock at a channel that has sold more than its warehouses can ship.
+    RestockWithoutStock,
+}
+
+impl fmt::Display for Coincidence {
+    fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
+        to.write_str(match self {
+            Self::SaleAtUnansweredPush => "sales during an unanswered push",
+            Self::SaleAtUntoldRestock => "sales after an untold restock",
+            Self::RestockAtUnconfirmedLowering => "restocks during an unconfirmed lowering",
+            Self::RestockWithoutStock => "restocks that cannot be shipped",
+        })
+    }
+}
+
 /// The results of one kind of channel, or of all.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Figures {
@@ -303,6 +327,8 @@ pub struct Verdict {
     pub questions: u64,
     /// The questions that no edit and no other program caused, in words.
     pub needless: Vec<String>,
+    /// How often each coincidence occurred.
+    pub coincidences: BTreeMap<Coincidence, u64>,
 }
 
 impl Verdict {
@@ -330,6 +356,9 @@ impl Verdict {
         self.findings.extend(other.findings);
         self.questions += other.questions;
         self.needless.extend(other.needless);
+        for (coincidence, count) in other.coincidences {
+            *self.coincidences.entry(coincidence).or_default() += count;
+        }
         for (kind, figures) in &other.kinds {
             self.kinds.entry(kind.clone()).or_default().add(figures);
         }

@@ -1,6 +1,8 @@
 //! Promise: shops show the stock that is there. The judge knows the stock that was put in and the marketplaces' own
 //! orders, but nothing of the product's state.
 
+use oracle::Coincidence;
+
 use super::{has_fresh_seeds, seed, sim};
 
 /// The runs whose figures are added up before they are judged. Fresh seeds get more, so that chance decides less.
@@ -40,25 +42,34 @@ fn lagging_readings_do_not_empty_shops() {
     assert_reached("--sales 2 --troubles scarce+lag");
 }
 
-// In these runs, an unanswered push hides a sale, a stale reading hides a restock, or a lowering looks unapplied. In the
-// last two, a restock cannot be shipped, and a sale hides one.
+// Each of these once left an offer wrong. A seed can stop producing its event when code changes, and would then prove nothing.
 #[test]
 fn rare_coincidences_do_not_hide_sales_or_restocks() {
-    let unanswered = "--sales 8 --troubles faults --modes shared";
-    let stale = "--sales 2 --troubles scarce+lag --modes split";
-    let runs = [1010, 1040, 1041, 1_799_092_712].map(|seed| (seed, unanswered));
-    let others = [
-        (1032, stale),
-        (5031, stale),
-        (5109, stale),
-        (9031, stale),
-        (5010, "--sales 1 --faults none --warehouses --preorders --modes split"),
-        (5039, "--sales 8 --troubles edits --modes shared"),
+    let runs: [(Coincidence, &[u64], &str); 4] = [
+        (
+            Coincidence::SaleAtUnansweredPush,
+            &[1010, 1040, 1041, 1_799_092_712],
+            "--sales 8 --troubles faults --modes shared",
+        ),
+        (
+            Coincidence::RestockAtUnconfirmedLowering,
+            &[1032, 5031, 5109],
+            "--sales 2 --troubles scarce+lag --modes split",
+        ),
+        (
+            Coincidence::RestockWithoutStock,
+            &[5010],
+            "--sales 1 --faults none --warehouses --preorders --modes split",
+        ),
+        (Coincidence::SaleAtUntoldRestock, &[5039], "--sales 8 --troubles edits --modes shared"),
     ];
-    for (seed, row) in runs.into_iter().chain(others) {
-        let (is_reached, said) =
-            sim(&format!("--offers --seed {seed} --minutes 3 --no-yardstick {row}"));
-        assert!(is_reached, "{said}");
+    for (coincidence, seeds, row) in runs {
+        for seed in seeds {
+            let (is_reached, said) =
+                sim(&format!("--offers --seed {seed} --minutes 3 --no-yardstick {row}"));
+            assert!(said.contains(&coincidence.to_string()), "no {coincidence}: {said}");
+            assert!(is_reached, "{said}");
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Takes events in order of time, and compares the offers with their targets.
 
 mod audits;
+mod coincidences;
 mod edits;
 mod untold;
 mod warehouses;
@@ -154,6 +155,7 @@ impl Judge {
     /// Takes one event. Events must be in order of time.
     pub fn take(&mut self, at: Millis, item: &JudgedItem, event: &StockEvent) {
         self.count(at, item);
+        self.note_coincidences(at, item, event);
         self.note_untold(at, item, event);
         let adjusted = Cut { by: None, window: ADJUSTMENT_MS };
         match event {

@@ -101,6 +101,10 @@ impl OfferOptions {
         }
         let hub = if scene.is_plain { "plain" } else { "product" };
         say(&verdict.row(&name(&scene), hub, &KINDS.map(|kind| kind.name)));
+        if !scene.is_plain && !verdict.coincidences.is_empty() {
+            let counts = verdict.coincidences.iter().map(|(what, count)| format!("{count} {what}"));
+            say(&format!("  with {}", counts.collect::<Vec<_>>().join(", ")));
+        }
         Ok(verdict)
     }
 }
