@@ -86,6 +86,14 @@ impl Offer {
         self.free.max(0)
     }
 
+    /// Records a quantity that a person or another program has set.
+    pub(crate) const fn edited(&mut self, quantity: Units) {
+        if quantity - self.held > self.free {
+            self.above_cause = Some(OversellCause::Edited);
+        }
+        self.free = quantity - self.held;
+    }
+
     /// The time until which a push that got no answer may still be applied, and be corrected.
     pub(crate) fn unanswered_until(&self) -> Millis {
         self.unanswered.last().map_or(0, |(until, _)| *until)

@@ -192,12 +192,7 @@ impl Judge {
             StockEvent::Set { channel, quantity } => self.set(at, item, channel, *quantity),
             StockEvent::Edited { channel, quantity }
             | StockEvent::Overwritten { channel, quantity } => {
-                self.with_offer(item, channel, |offer| {
-                    if quantity - offer.held > offer.free {
-                        offer.above_cause = Some(OversellCause::Edited);
-                    }
-                    offer.free = quantity - offer.held;
-                });
+                self.with_offer(item, channel, |offer| offer.edited(*quantity));
             }
             StockEvent::Unplaced { .. }
             | StockEvent::NotRestocked { .. }
