@@ -490,8 +490,16 @@ impl Judge {
         let names: Vec<String> = channels.iter().map(|channel| channel.name.clone()).collect();
         // A sale has a shorter window than a cancellation before it, so an offer may show the sale alone.
         let not_due = if units < 0 { stock.cancelled_lately(at) } else { 0 };
+        // The excuse of a late or lost webhook has its own window, by which the fill is judged.
+        let is_untold = stock.untold.at(at).any(|event| {
+            let is_order = matches!(event.excuse, Excuse::WebhookLost | Excuse::WebhookLate);
+            is_order
+                && event.since == at
+                && cut.by == Some(event.channel.as_str())
+                && event.leeway.more > 0
+        });
         let pending = |judge: &Self, stock: &TrueStock, channel: Option<&str>, target| {
-            let is_excused = at < judge.blocked_until(stock, channel);
+            let is_excused = is_untold || at < judge.blocked_until(stock, channel);
             let mut change = PendingChange::new(at + cut.window, target, is_excused);
             change.then(-not_due);
             change.allow(stock.untold.leeway(at, channel));

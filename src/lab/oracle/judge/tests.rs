@@ -798,3 +798,13 @@ fn an_outage_excuses_only_the_window_of_a_sale_after_its_end() {
         assert_eq!(run.sells(MINUTE + after * SECOND, "b", 1).oversold(2 * MINUTE), [(cause, 1)]);
     }
 }
+
+// The hub cannot know that change within its window, whatever else the offer shows by then.
+#[test]
+fn a_sale_with_a_late_webhook_is_not_late() {
+    let mut run = Run::shared(10);
+    run.sells_untold(0, "a", 1, Webhook::Late(MINUTE)).is_set(SECOND, "b", 8);
+    let figures = run.ends(MINUTE).0;
+    assert_eq!((figures.late, figures.late_excused), (0, 1));
+    assert!(figures.short_unexcused > 0);
+}
