@@ -1,6 +1,6 @@
 //! The API of a simulated marketplace as a node reaches it.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -48,6 +48,8 @@ pub(crate) struct StorefrontApi {
     /// The correction that the product's clients of Amazon and Walmart make. Walmart's is used only in runs whose readings
     /// lag: the real one tells sales and settings apart, and this one cannot.
     recent: Option<Arc<RecentSettings>>,
+    /// The relative rows of the last push, if it got no answer. The product's client of `WooCommerce` keeps these too.
+    pending: Arc<Mutex<Vec<QuantityRow>>>,
     /// True if its readings do not reach the pusher. They neither give nor end an excuse.
     is_for_audits: bool,
 }
@@ -67,12 +69,16 @@ impl StorefrontApi {
         } else {
             None
         };
-        Self { sim: sim.clone(), shop, recent, is_for_audits: false }
+        Self { sim: sim.clone(), shop, recent, pending: Arc::default(), is_for_audits: false }
     }
 
     /// A client that only reads, and corrects nothing.
     pub(crate) fn for_audits(sim: &Sim, shop: usize) -> Self {
         Self { recent: None, is_for_audits: true, ..Self::new(sim, shop) }
+    }
+
+    fn pending(&self) -> MutexGuard<'_, Vec<QuantityRow>> {
+        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn manner(&self) -> SettingManner {
@@ -130,6 +136,7 @@ impl StorefrontApi {
         let shop = self.shop;
         let settings: Vec<_> =
             rows.iter().map(|row| (offer_at(&row.place), row.quantity)).collect();
+        let relative: Vec<_> = rows.iter().filter(|row| row.is_relative).cloned().collect();
         let set = move |fronts: &mut Storefronts, now: u64| {
             let set_one = |row: &QuantityRow| {
                 let offer = offer_at(&row.place);
@@ -140,7 +147,11 @@ impl StorefrontApi {
             };
             rows.iter().map(set_one).collect()
         };
-        self.call(&settings, set).await
+        let result = self.call(&settings, set).await;
+        if matches!(result, Err(PushError::Unknown(_))) {
+            *self.pending() = relative;
+        }
+        result
     }
 
     /// Compares and sets, all or nothing, once for each key.
@@ -277,6 +288,7 @@ impl QuantityApi for StorefrontApi {
         if self.manner() == SettingManner::Compares {
             return self.compare_and_set(rows, key).await.map(TimedResponse::now);
         }
+        self.pending().clear();
         compared::set(self, rows).await
     }
 
@@ -293,6 +305,10 @@ impl QuantityApi for StorefrontApi {
 
     fn lags(&self, address: &OfferAddress) -> bool {
         self.recent.as_ref().is_some_and(|recent| recent.lags(address))
+    }
+
+    fn pending_difference(&self, address: &OfferAddress) -> Option<QuantityRow> {
+        self.pending().iter().find(|row| row.place == *address).cloned()
     }
 
     fn presume(&self, row: &QuantityRow) {
