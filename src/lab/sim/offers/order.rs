@@ -29,13 +29,15 @@ pub(super) struct StorefrontOrder {
     /// True if the marketplace holds its units until it is paid.
     is_unpaid: bool,
     copy_of: Option<OriginalOrder>,
+    /// Time of its creation by the marketplace's clock.
+    placed: u64,
     /// Time of the last change by the marketplace's clock.
     changed: u64,
 }
 
 impl StorefrontOrder {
     /// The current version of an order in a marketplace's book.
-    pub(super) fn of(kind: &StorefrontKind, order: &ShopOrder) -> Option<Self> {
+    pub(super) fn of(kind: &StorefrontKind, order: &ShopOrder, placed: u64) -> Option<Self> {
         let line = order.lines.first()?;
         Some(Self {
             id: order.id,
@@ -47,6 +49,7 @@ impl StorefrontOrder {
             is_restocked: line.wanted() == 0 && kind.shop == ShopKind::WooCommerce,
             is_unpaid: order.holds_units(),
             copy_of: order.copy_of.clone(),
+            placed,
             changed: order.modified_ms.cast_unsigned(),
         })
     }
@@ -127,6 +130,7 @@ impl StorefrontOrder {
             whole: true,
             lines: vec![line],
             traits: OrderTraits {
+                placed: self.placed,
                 originals: originals.collect(),
                 cancelled,
                 is_restocked: self.is_restocked,

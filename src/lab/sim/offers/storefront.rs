@@ -79,6 +79,8 @@ pub(super) struct Storefront {
     /// How long its readings lack a setting.
     lag_ms: u64,
     offers: Vec<String>,
+    /// When each order was placed, by its clock.
+    placed: BTreeMap<u64, u64>,
     /// The offers that a person or another program has changed.
     pub(super) edited: BTreeMap<String, EditTruth>,
     /// The offers that a person has lowered by mistake.
@@ -120,6 +122,7 @@ impl Storefront {
             down_until: 0,
             lag_ms,
             offers,
+            placed: BTreeMap::new(),
             lowered: Vec::new(),
             edited,
             sold,
@@ -168,12 +171,18 @@ impl Storefront {
         let way = if purchase.is_paid { SaleWay::Online } else { SaleWay::Unpaid };
         let basket = [(item, u32::try_from(purchase.units).ok()?)];
         let (id, _) = self.book.place(&basket, way, self.clock(now)).ok()?;
+        self.new_order(id, now)
+    }
+
+    /// An order that has just been placed.
+    fn new_order(&mut self, id: u64, now: u64) -> Option<StorefrontOrder> {
+        self.placed.insert(id, self.clock(now).cast_unsigned());
         self.order(id)
     }
 
     /// An order by its id.
     pub(super) fn order(&self, id: u64) -> Option<StorefrontOrder> {
-        StorefrontOrder::of(self.kind, self.book.orders.get(&id)?)
+        StorefrontOrder::of(self.kind, self.book.orders.get(&id)?, *self.placed.get(&id)?)
     }
 
     /// Orders that changed since a time, by time of change, from after one of them.
@@ -187,7 +196,7 @@ impl Storefront {
         let delay = if self.kind.shop == ShopKind::WooCommerce { 0 } else { LISTED_AFTER_MS };
         let listed =
             self.book.modified_between((changed.cast_signed(), id), self.clock(now) - delay);
-        listed.filter_map(|order| StorefrontOrder::of(self.kind, order))
+        listed.filter_map(|order| self.order(order.id))
     }
 }
 
@@ -341,7 +350,7 @@ impl Storefronts {
         let (id, _) = storefront.book.copy(original, line, storefront.clock(now)).ok()?;
         let event = |channel| StockEvent::Copied { channel, units, webhook };
         self.judge_offer(now, shop, &order.offer, event);
-        self.shop(shop).order(id)
+        self.shop(shop).new_order(id, now)
     }
 
     /// The pusher reads a quantity.
