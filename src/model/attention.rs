@@ -52,6 +52,12 @@ pub struct AttentionList {
     /// How many listings audits have verified.
     #[serde(default)]
     pub verification: Option<Verification>,
+    /// The number of drifts in shops that wait for a decision, also those that are no item.
+    #[serde(default)]
+    pub open_drifts: usize,
+    /// The five newest of them.
+    #[serde(default)]
+    pub newest_drifts: Vec<crate::channels::DriftDetails>,
     /// The items that the node handles. Only [`Self::by_fix`] fills it.
     #[serde(skip)]
     pub status: Vec<AttentionItem>,
@@ -111,7 +117,8 @@ impl AttentionList {
             .verification
             .as_ref()
             .is_some_and(|verification| verification.verified == verification.listings.max(1));
-        let words = if is_verified && self.hidden.is_empty() && self.status.is_empty() {
+        let is_settled = self.hidden.is_empty() && self.status.is_empty() && self.open_drifts == 0;
+        let words = if is_verified && is_settled {
             "The shops match your stock"
         } else {
             "Nothing needs attention"
@@ -268,10 +275,13 @@ impl AttentionItem {
             let is_plain = value.chars().all(|c| c.is_alphanumeric() || "-_./:".contains(c));
             Some(if is_plain { value } else { format!("'{}'", value.replace('\'', r"'\''")) })
         };
-        Some(format!(
-            "stockraft {}",
-            fill(self.action.known()?.command()?, &argument, str::to_owned)?
-        ))
+        let template = match self.action.known()? {
+            Action::DecideDrift if self.parameters.contains_key("to_count") => {
+                "drift reject {drift}"
+            }
+            action => action.command()?,
+        };
+        Some(format!("stockraft {}", fill(template, &argument, str::to_owned)?))
     }
 
     /// The fact with its reason.

@@ -44,6 +44,9 @@ pub struct ChannelDetails {
     /// The units that are off sale, for the first 50 SKUs whose missing units wait without a time limit.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub off_sale: Vec<crate::off_sale::OffSaleUnits>,
+    /// Only in the response to a release of units: the change whose undo takes them off sale again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub change: Option<u64>,
     /// Set while nothing is pushed to it.
     pub paused: Option<PauseReason>,
     /// Set while it is closed: its listings are to show 0.
@@ -192,8 +195,8 @@ pub struct Defined {
     /// The locations whose sum it shows, the first choice for an order first. A `PUT` without this field keeps them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sells_from: Option<Vec<String>>,
-    /// The treatment of quantities that are changed in its admin: `accept`, `ask` or `overwrite`. A `PUT` without this field
-    /// keeps it.
+    /// Who decides on quantities that are changed in its admin: `ask` (a person), `accept` or `overwrite`. A `PUT` without
+    /// this field keeps it, and a new channel gets `ask`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub edits: Option<OpenEnum<EditTreatment>>,
@@ -322,8 +325,8 @@ pub struct PlacesQuery {
     pub listed: bool,
 }
 
-/// Units that a channel showed too many or too few, without a reported cause.
-#[derive(Deserialize, Serialize, ToSchema)]
+/// A question: a quantity that a channel showed, and that its orders do not explain.
+#[derive(Clone, Deserialize, Serialize, ToSchema)]
 pub struct DriftDetails {
     /// It changes when the units change.
     pub id: String,
@@ -332,10 +335,35 @@ pub struct DriftDetails {
     /// The channel's own id, if it was a further listing of the SKU.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub listing: Option<String>,
-    /// Units that the channel showed too many; below zero, too few.
+    /// The change of the stock if the drift is accepted.
     pub units: i64,
     /// When a reading found the difference.
     pub since: String,
+    /// The quantity that the shop showed at `shown_at`. Null for an ERP, and for some drifts of earlier releases.
+    #[serde(default)]
+    pub shown: Option<i64>,
+    /// The time of that reading. Accepting the drift is a count at this time.
+    #[serde(default)]
+    pub shown_at: Option<String>,
+    /// The units that are on sale now at the listing's locations, before policies. Null for an ERP.
+    #[serde(default)]
+    pub on_sale: Option<i64>,
+    /// The same after accepting. Null for an ERP, beside a `master`, and for a kit's surplus. A shop's drift without it can
+    /// only be rejected.
+    #[serde(default)]
+    pub if_accepted: Option<i64>,
+    /// The same after rejecting. Null for an ERP.
+    #[serde(default)]
+    pub if_rejected: Option<i64>,
+    /// The channel or the feed whose quantity wins over the shop's. If the shop is right, count the product there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub master: Option<String>,
+    /// True for a surplus that a restock may still explain. It can be decided on already.
+    #[serde(default)]
+    pub pending: bool,
+    /// True if it needs a person's attention. Others appear only on the product's page, on Home and in the digest.
+    #[serde(default)]
+    pub escalated: bool,
     /// The ledger's location, if it is a difference from the stock on hand in an ERP.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub location: Option<String>,
@@ -354,6 +382,34 @@ pub struct DriftDetails {
     /// True if the level follows the ERP, so that a decision is optional.
     #[serde(default)]
     pub followed: bool,
+}
+
+impl DriftDetails {
+    /// The quantity that the channel showed, in words. Without a number, the difference stands in.
+    #[must_use]
+    pub fn showed(&self) -> String {
+        self.shown.map_or_else(|| self.difference(), |shown| shown.to_string())
+    }
+
+    /// The difference in words, such as `5 fewer`.
+    #[must_use]
+    pub fn difference(&self) -> String {
+        format!("{} {}", self.units.unsigned_abs(), if self.units > 0 { "more" } else { "fewer" })
+    }
+
+    /// The time of that quantity.
+    #[must_use]
+    pub fn time(&self) -> &str {
+        self.shown_at.as_deref().unwrap_or(&self.since)
+    }
+
+    /// The stock that a person counts if the shop is right, and its drift cannot be accepted.
+    #[must_use]
+    pub fn to_count(&self) -> Option<String> {
+        let in_master = |master| format!("the product in {master}");
+        (self.on_sale.is_some() && self.if_accepted.is_none())
+            .then(|| self.master.as_ref().map_or_else(|| "the bundle's parts".into(), in_master))
+    }
 }
 
 /// A choice of drifts.
@@ -382,12 +438,12 @@ pub struct DriftsDecision {
 pub struct DecidedDrifts {
     /// The shop's drifts that still wait for a decision.
     pub left: usize,
-    /// The change that has the adjustments, if there is exactly one.
+    /// The change that the decision made. Its undo brings the drifts back. Null if nothing was decided.
     pub change: Option<u64>,
-    /// All changes that the decision made.
+    /// The same as a list.
     #[serde(default)]
     pub changes: Vec<u64>,
-    /// Set if an ERP's quantity will replace this change.
+    /// Never set: a shop's drift cannot be accepted beside a master.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
 }
@@ -436,7 +492,10 @@ pub struct Decided {
     /// `accepted`: the ledger was adjusted. `rejected`: it stays as it is.
     #[schema(value_type = String)]
     pub status: OpenEnum<DriftDecision>,
-    /// Set if an ERP's quantity will replace this change.
+    /// The change that a decision on a shop's drift made. Its undo brings the drift back.
+    #[serde(default)]
+    pub change: Option<u64>,
+    /// Never set: a shop's drift cannot be accepted beside a master.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
 }

@@ -36,7 +36,7 @@ pub struct ChannelEdit {
     /// The locations whose sum it shows, the first choice for an order first. Without any, it sells from its `location`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sells_from: Option<Vec<String>>,
-    /// The treatment of quantities that are changed in its admin: `accept`, `ask` or `overwrite`.
+    /// Who decides on quantities that are changed in its admin: `ask` (a person), `accept` or `overwrite`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub edits: Option<OpenEnum<EditTreatment>>,

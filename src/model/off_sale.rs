@@ -16,19 +16,22 @@ pub struct OffSaleUnits {
     /// The location to count, after a cancellation for lack of stock.
     pub location: Option<String>,
     pub units: i64,
-    /// `orders_unread`, `order_awaited`, `poll_awaited`, `possible_sale`, `reported_sale`, `draft`, `transferred`, `undeducted` or `out_of_stock`.
+    /// `orders_unread`, `order_awaited`, `poll_awaited`, `possible_sale`, `reported_sale`, `draft`, `transferred`, `undeducted`, `out_of_stock` or `drift`.
     #[schema(value_type = String)]
     pub reason: OpenEnum<OffSaleReason>,
     /// When a reading found the units missing. To release them, send it as `release_through` of a push.
     pub since: Option<String>,
     /// The units that this release frees, including earlier ones of the SKU and channel. Null if none is offered.
     pub releasable: Option<i64>,
+    /// The id of the drift that withholds the units. A decision on it ends that, and no release does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drift: Option<String>,
 }
 
 named_enum! { OffSaleReason {
     OrdersUnread = "orders_unread", OrderAwaited = "order_awaited", PollAwaited = "poll_awaited",
     PossibleSale = "possible_sale", ReportedSale = "reported_sale", Draft = "draft", OutOfStock = "out_of_stock",
-    Transferred = "transferred", Undeducted = "undeducted"
+    Transferred = "transferred", Undeducted = "undeducted", Drift = "drift"
 } }
 
 impl OffSaleUnits {
@@ -59,6 +62,7 @@ impl OffSaleUnits {
                 "reserved in the shop and then gone, probably by a transfer"
             }
             OffSaleReason::Undeducted => "added to an order, and not deducted by the shop yet",
+            OffSaleReason::Drift => "lowered in the shop without an order, and not decided on",
             OffSaleReason::OutOfStock => "cancelled as out of stock, and not counted since",
         }
     }

@@ -62,9 +62,13 @@ pub struct StockDetails {
     /// location that has changed since.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub blocked: Vec<BlockedUnits>,
-    /// Missing units, drafts, and units that were cancelled as out of stock. Left out if there are none.
+    /// Missing units, units that drifts withhold, drafts, and units that were cancelled as out of stock. Left out if there
+    /// are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub off_sale: Vec<crate::off_sale::OffSaleUnits>,
+    /// The drifts of its listings in shops. Left out if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub drifts: Vec<crate::channels::DriftDetails>,
     /// The allocation, the pushes and the shown quantity of each channel.
     pub channels: BTreeMap<String, ListingDetails>,
     /// Further listings, if the SKU has several on a channel.
@@ -276,8 +280,8 @@ pub struct SkuFilters {
     #[serde(default)]
     pub shortfall: bool,
     /// SKUs in one condition, whatever the location: `out` (nothing is sellable), `low` (something is sellable, but at
-    /// most its `low_at`, or for under 14 days), `oversold` (it has a shortfall beyond backorders) or `unlinked` (it has no listing, and is in no
-    /// kit).
+    /// most its `low_at`, or for under 14 days), `oversold` (it has a shortfall beyond backorders), `unlinked` (it has no listing, and is in no
+    /// kit) or `off_sale` (it has entries in `off_sale` or `drifts`).
     #[param(value_type = Option<String>)]
     pub only: Option<OpenEnum<StockCondition>>,
     /// Words that must all be in the SKU, its name or its barcode, in any letter case.
@@ -399,4 +403,4 @@ pub struct OwedUnits {
     pub time: String,
 }
 
-named_enum! { StockCondition { Out = "out", Low = "low", Oversold = "oversold", Unlinked = "unlinked" } }
+named_enum! { StockCondition { Out = "out", Low = "low", Oversold = "oversold", Unlinked = "unlinked", OffSale = "off_sale" } }

@@ -65,6 +65,20 @@ fn edit_line(config: &NotifyConfig, change: &ChangeDetails) -> String {
     format!("{name}: {summary}. To undo, open {page}")
 }
 
+fn drift_line(drift: &DriftDetails) -> String {
+    let DriftDetails { sku, channel, .. } = drift;
+    let [on_sale, accepted, rejected] =
+        [drift.on_sale, drift.if_accepted, drift.if_rejected].map(Option::unwrap_or_default);
+    let accepted =
+        drift.to_count().map_or_else(|| accepted.to_string(), |stock| format!("count {stock}"));
+    format!(
+        "{sku}: {channel} showed {} on {}. On sale now: {on_sale}. If the shop is right: {accepted}. If your stock is \
+         right: {rejected}",
+        drift.showed(),
+        drift.time()
+    )
+}
+
 /// The new items of one kind.
 struct Section<'a> {
     title: &'a str,
@@ -107,15 +121,17 @@ impl<'a> Message<'a> {
         out: &DigestSection<StockDetails>,
         low: &DigestSection<StockDetails>,
         edits: &DigestSection<ChangeDetails>,
-        reverted: &DigestSection<DriftDetails>,
+        small: &DigestSection<DriftDetails>,
     ) -> Self {
         let mut text = out.lines("Sold out", stock_line);
         text.extend(low.lines("Low stock", stock_line));
         text.extend(edits.lines("Accepted edits", |change| edit_line(config, change)));
-        text.extend(reverted.lines("Edits that were set back to the ERP's quantity", |drift| {
-            format!("{} in {}: {:+}", drift.sku, drift.channel, drift.units)
-        }));
-        let edited = if edits.count > 0 { ", and accepted edits" } else { "" };
+        text.extend(small.lines("Differences that raised no alert", drift_line));
+        let edited = match (edits.count, small.count) {
+            (0, 0) => "",
+            (0, _) => ", and differences",
+            _ => ", and accepted edits",
+        };
         let link = config.console_url.as_ref().map(|url| format!("{url}/console/reorder"));
         let ending = format!(
             "To order more, see {}",

@@ -106,7 +106,7 @@ test("the buttons cure in place, and a covered oversell stays in sight", async (
   await cure("Shops that are not updated", "Update again", "Updated again: woocommerce");
   await eventually(async () => assert.deepEqual(await kinds(), ["difference"]));
   await page.reload();
-  await cure("Differences to decide", "The shop is right: apply +5", "The difference is applied");
+  await cure("Differences to decide", "The shop is right: 25 on sale", "number is counted");
   assert.equal((await stock("SIM-002")).on_hand, 25);
   await page.getByRole("heading", { name: "The shops match your stock" }).waitFor();
   assert.match(await section("covered by now").innerText(), /was short by 2 units, for order 1001 of market/);

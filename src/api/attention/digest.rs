@@ -28,16 +28,14 @@ fn start(data: &Data, last: Option<Millis>) -> Millis {
     last.map_or(data.now.saturating_sub(DAY_MS), |at| at.saturating_sub(OVERLAP_MS))
 }
 
-/// The edits since the last digest that were set back to an ERP's quantity.
-pub(super) fn reverted(data: &Data, last: Option<Millis>) -> DigestSection<DriftDetails> {
+/// The drifts in shops since the last digest that are no alerts.
+pub(super) fn small(data: &Data, last: Option<Millis>) -> DigestSection<DriftDetails> {
     let since = start(data, last).saturating_sub(DRIFT_DELAY_MS);
-    let mut found: Vec<_> = data.drifts.by_listing().entries().iter().collect();
-    found.retain(|(id, drift)| drift.since >= since && drifts::is_reverted(data, id));
-    found.sort_unstable_by_key(|(_, drift)| Reverse(drift.number));
-    let first = found
-        .iter()
-        .take(NAMED_MAX)
-        .map(|(id, drift)| drifts::details(data, &id.key, &id.sku, drift));
+    let mut found = super::drifts::newest_first(data);
+    found.retain(|(id, drift)| {
+        drift.since >= since && id.key.location().is_none() && !drifts::needs_attention(data, id)
+    });
+    let first = found.iter().take(NAMED_MAX).filter_map(|(id, _)| drifts::details(data, id));
     DigestSection { count: found.len(), first: first.collect() }
 }
 

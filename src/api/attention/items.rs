@@ -84,9 +84,13 @@ pub(super) fn hash(parts: &[&str]) -> u64 {
     Sha256::digest(parts.join("\0")).first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
 }
 
-/// A hash of the parameters. The reason is left out, because an error may have new words at each try.
+/// A hash of the parameters. The reason is left out, because an error may have new words at each try. So are the
+/// parameters that each sale or reading changes.
 pub(super) fn version(condition: &Condition) -> u64 {
-    let pairs = condition.parameters.iter().flat_map(|(name, value)| [name.as_str(), value]);
+    let is_live =
+        |name: &str| matches!(name, "shown_at" | "on_sale" | "if_accepted" | "if_rejected");
+    let lasting = condition.parameters.iter().filter(|(name, _)| !is_live(name));
+    let pairs = lasting.flat_map(|(name, value)| [name.as_str(), value]);
     hash(&pairs.collect::<Vec<_>>())
 }
 

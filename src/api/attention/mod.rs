@@ -151,12 +151,20 @@ pub(crate) async fn make(
         masters::unrecorded_shipments(&mut found, data);
         goods::list(&mut found, data, &warehouses);
         audits::conditions::list(&mut found, data, &views);
-        Ok((found, covered, letters::sort(data)))
+        let open = drifts::open(data, found.channel.as_deref());
+        Ok((found, covered, letters::sort(data), open))
     });
-    let (mut found, covered, letters) = made.await?;
+    let (mut found, covered, letters, (open_drifts, newest_drifts)) = made.await?;
     found.failures.clone_from(&admin.attention.0.failures.lock());
     letters::list(&mut found, admin.read().state(), &letters);
-    Ok(AttentionList { covered, recipients, verification, ..found.into_list() })
+    Ok(AttentionList {
+        covered,
+        recipients,
+        verification,
+        open_drifts,
+        newest_drifts,
+        ..found.into_list()
+    })
 }
 
 /// The part of the list that is about the sync of a channel. It is cheap enough for each request for the channel.

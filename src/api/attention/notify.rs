@@ -315,9 +315,9 @@ impl<'a> Sender<'a> {
         let [out, low] =
             admin.read_state(move |frozen, _| Ok(super::digest::sections(&live, frozen))).await?;
         let edits = super::digest::edits(admin.read().state().data(), recipient.digest_at);
-        let reverted = super::digest::reverted(admin.read().state().data(), recipient.digest_at);
-        if out.count + low.count + edits.count + reverted.count > 0 {
-            let message = Message::digest(&admin.config.notify, &out, &low, &edits, &reverted);
+        let small = super::digest::small(admin.read().state().data(), recipient.digest_at);
+        if out.count + low.count + edits.count + small.count > 0 {
+            let message = Message::digest(&admin.config.notify, &out, &low, &edits, &small);
             match self.send(&message).await {
                 Some(Ok(())) => commit(admin, name, RecipientEvent::Sent(Vec::new())).await?,
                 Some(Err(reason)) => return self.commit_failure(recipient, reason).await,

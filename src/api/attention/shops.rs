@@ -117,9 +117,7 @@ impl ShopCheck<'_> {
         if uncounted > 0 && stage == Stage::Done {
             self.found.add(Condition::listings_uncounted(name, uncounted).keyed(name));
         }
-        if let Some(at) =
-            self.channel.second_writer.seen_at.filter(|at| self.found.now < at + DAY_MS)
-        {
+        if let Some(at) = second_writer_at(self.channel, self.found.now) {
             self.found.add(Condition::second_writer(name, rfc3339(at)).keyed(name).since(at));
         }
     }
@@ -263,4 +261,9 @@ impl ShopCheck<'_> {
             );
         }
     }
+}
+
+/// The last write of another program, while that is an item.
+pub(super) fn second_writer_at(channel: &state::channel::Channel, now: u64) -> Option<u64> {
+    channel.second_writer.seen_at.filter(|at| now < at + DAY_MS)
 }

@@ -95,7 +95,10 @@ pub(crate) async fn edit(
             definition.sells_from.clone_from(sum);
         }
         definition.rate_milli = rate.unwrap_or(definition.rate_milli);
-        definition.edits = edits.unwrap_or(definition.edits);
+        if let Some(edits) = edits {
+            definition.edits = edits;
+            definition.settings.remove(node::leader::chores::FORMER_EDITS_KEY);
+        }
         definition.burst = edit.burst.unwrap_or(definition.burst);
         definition.per_day = edit.per_day.unwrap_or(definition.per_day);
         definition.home = edit.home.or(if edit.no_home { None } else { definition.home });

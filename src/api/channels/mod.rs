@@ -127,10 +127,11 @@ fn to_api(d: Definition) -> Defined {
         per_day,
         compares,
         shadow,
-        settings,
+        mut settings,
         sells_from,
         edits,
     } = d;
+    settings.remove(node::leader::chores::FORMER_EDITS_KEY);
     Defined {
         edits: Some(drifts::treatment(edits).into()),
         sells_from: Some(sells_from),
@@ -210,6 +211,7 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
         missing: state.counts(name).missing,
         held: state.counts(name).held,
         off_sale: crate::stock::off_sale::of_channel(state, name),
+        change: None,
         paused: paused.map(|paused| PauseReason {
             since: rfc3339(paused.since),
             until: paused.until.map(rfc3339),

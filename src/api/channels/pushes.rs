@@ -158,7 +158,7 @@ pub(crate) async fn redefine(
 /// Reads what the channel shows, and pushes wrong quantities again.
 ///
 /// This includes listings whose pushes the channel refused. Units that wait without a time limit stay off sale, unless
-/// `release_through` covers them.
+/// `release_through` covers them. A release is a change, which can be undone.
 #[utoipa::path(post, path = "/v1/channels/{channel}/push", operation_id = "push_channel",
     tag = "channels", params(("channel" = String, Path),
         ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
@@ -191,9 +191,10 @@ pub(crate) async fn push(
     if let (Some(sku), Some(_)) = (&sku, release_through) {
         crate::changes::history::rename("Released missing units of", &format!("{sku} in {name}"));
     }
-    let change = RequestedChange::Push { channel: name.clone(), sku, release_through };
-    admin.change_once(&headers, &[b"push", name.as_bytes(), &body.0], change).await?;
-    shown(&admin, &name)
+    let push = RequestedChange::Push { channel: name.clone(), sku, release_through };
+    let change =
+        admin.change_with_undo(&headers, &[b"push", name.as_bytes(), &body.0], push).await?;
+    shown(&admin, &name).map(|Json(channel)| Json(ChannelDetails { change, ..channel }))
 }
 
 /// The time through which a request releases units. It must name their SKU: other listings may have begun to wait unseen.

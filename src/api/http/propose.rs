@@ -61,10 +61,23 @@ impl AdminApi {
         content: &[&[u8]],
         change: RequestedChange,
     ) -> Result<(), Problem> {
+        self.change_with_undo(headers, content, change).await.map(drop)
+    }
+
+    /// Like [`change_once`](Self::change_once). Returns the id of the change that the command began, if it began one.
+    pub(crate) async fn change_with_undo(
+        &self,
+        headers: &HeaderMap,
+        content: &[&[u8]],
+        change: RequestedChange,
+    ) -> Result<Option<u64>, Problem> {
         let in_action = history::setting_request(|| change.clone().into());
         let request = in_action.unwrap_or(ApiRequest::Change(change));
-        match self.submit(headers, &content.join(&0), request).await?.1 {
-            RequestOutcome::Changed(Ok(())) => Ok(()),
+        let (index, outcome) = self.submit(headers, &content.join(&0), request).await?;
+        match outcome {
+            RequestOutcome::Changed(Ok(())) => {
+                Ok(self.read().state().data().changes.by_id().contains_key(&index).then_some(index))
+            }
             RequestOutcome::Changed(Err(reason)) => Err(Problem::unprocessable("rejected", reason)),
             other => Err(Problem::internal(format!("unexpected answer {other:?}"))),
         }

@@ -176,6 +176,7 @@ pub(crate) fn stock(data: &Data, index: u64, sku: &str) -> Option<StockDetails> 
         masters,
         blocked: blocked(stock),
         off_sale,
+        drifts: crate::channels::drifts::of_sku(data, sku).collect(),
         channels,
         more_listings,
         shortfall,

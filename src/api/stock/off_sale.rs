@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use state::listing::{Difference, WaitReason};
+use state::listing::{Difference, ListingId, WaitReason};
+use state::stock::Stock;
 use state::{Data, Millis, State};
 
+use crate::channels::drifts;
 use base::clock::rfc3339;
 use model::off_sale::{OffSaleReason, OffSaleUnits};
 
@@ -20,6 +22,7 @@ fn entry(sku: &str, channel: Option<&str>, units: i64, reason: OffSaleReason) ->
         reason: reason.into(),
         since: None,
         releasable: None,
+        drift: None,
     }
 }
 
@@ -60,15 +63,23 @@ fn entries(sku: &str, channel: &str, mut waits: Vec<Wait>) -> Vec<OffSaleUnits> 
     waits.iter().map(describe).collect()
 }
 
-/// The missing units, drafts and undeducted lines of all listings of a SKU on a channel.
+/// The missing and withheld units, drafts and undeducted lines of all listings of a SKU on a channel.
 pub(crate) fn of_listings(data: &Data, channel: &str, sku: &str) -> Vec<OffSaleUnits> {
     if data.channels.get(channel).is_none_or(|known| known.definition.shows_on_hand())
         || data.is_on_trial(channel)
     {
         return Vec::new();
     }
-    let mut waits = Vec::new();
+    let (mut waits, mut withheld) = (Vec::new(), Vec::new());
     for (key, packed) in data.listed_on(channel, sku) {
+        let question = data.question(&ListingId { key: key.clone(), sku: sku.into() });
+        withheld.extend(question.filter(|question| question.withheld > 0).map(|question| {
+            OffSaleUnits {
+                since: Some(rfc3339(question.found_at)),
+                drift: Some(question.number.to_string()),
+                ..entry(sku, Some(channel), question.withheld, OffSaleReason::Drift)
+            }
+        }));
         let listing = packed.get();
         waits.extend(missing(listing.discrepancy.unexplained().found()));
         let (units, since) = (listing.range.drafts(), listing.range.drafts_found_at());
@@ -82,7 +93,15 @@ pub(crate) fn of_listings(data: &Data, channel: &str, sku: &str) -> Vec<OffSaleU
             }
         }
     }
-    entries(sku, channel, waits)
+    [entries(sku, channel, waits), withheld].concat()
+}
+
+/// Returns true if a SKU has units off sale, or a drift in a shop.
+pub(crate) fn has_any(data: &Data, sku: &str, stock: &Stock) -> bool {
+    let mut listings = stock.listings.packed();
+    stock.levels.iter().any(|(_, level)| level.unfound.ceil() > 0)
+        || drifts::of_sku(data, sku).next().is_some()
+        || listings.any(|(key, _)| !of_listings(data, key.channel(), sku).is_empty())
 }
 
 /// The units of a level that were cancelled as out of stock.

@@ -15,7 +15,7 @@ use node::replica::Frozen;
 /// Stock that lasts fewer days is low, in thousandths.
 const LOW_DAYS: i64 = 14_000;
 
-/// Unpacks no listing, because it may be asked of every SKU.
+/// May be asked of every SKU. So only `OffSale` unpacks listings, and no page that refreshes itself uses it.
 pub(crate) fn holds(condition: StockCondition, data: &Data, sku: &str) -> bool {
     let Some(stock) = data.stock.get(sku) else { return false };
     let of_kit = || data.kits.components(sku).and_then(|_| view::quantities(data, sku));
@@ -31,15 +31,22 @@ pub(crate) fn holds(condition: StockCondition, data: &Data, sku: &str) -> bool {
             || !data.shortfalls(sku, stock).is_empty(),
             |all| all.keys().any(|at| view::shortfall(data, sku, at) > 0),
         ),
+        StockCondition::OffSale => super::off_sale::has_any(data, sku, stock),
         StockCondition::Unlinked => {
             stock.listings.is_empty() && data.kits.containing(sku).is_empty()
         }
     }
 }
 
+/// Returns true for a condition that needs a person also if the SKU is archived.
+pub(crate) const fn includes_archived(condition: StockCondition) -> bool {
+    matches!(condition, StockCondition::Oversold | StockCondition::OffSale)
+}
+
 /// The condition that the filters ask for.
 pub(super) fn condition(filters: &SkuFilters) -> Result<Option<StockCondition>, Problem> {
-    let unknown = || Problem::unprocessable("invalid", "only: out, low, oversold or unlinked");
+    let unknown =
+        || Problem::unprocessable("invalid", "only: out, low, oversold, unlinked or off_sale");
     filters.only.as_ref().map(|only| only.known().ok_or_else(unknown)).transpose()
 }
 
@@ -67,9 +74,7 @@ pub(crate) fn page(
         order,
         is_descending: sort.starts_with('-'),
         location: filters.location.as_deref().map(|name| data.location_named(name)),
-        with_archived: filters.archived
-            || filters.shortfall
-            || only == Some(StockCondition::Oversold),
+        with_archived: filters.archived || filters.shortfall || only.is_some_and(includes_archived),
         after: filters.cursor.as_deref().map(view::sku_position).transpose()?,
         limit: limit + 1,
     };

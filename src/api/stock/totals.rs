@@ -12,7 +12,7 @@ use crate::http::extract::{Json, Query};
 use crate::{AdminApi, Problem};
 use model::export::ExportFilters;
 use model::report::StockTotals;
-use model::stock::{SkuFilters, StockCondition};
+use model::stock::SkuFilters;
 use node::replica::Frozen;
 use node::replica::history::History;
 
@@ -32,7 +32,7 @@ pub(crate) async fn get(
         let location = filters.location.as_deref().map(|name| data.location_named(name));
         let each = SkuSearch {
             text: filters.search.as_deref().unwrap_or_default(),
-            with_archived: archived || only == Some(StockCondition::Oversold),
+            with_archived: archived || only.is_some_and(super::search::includes_archived),
             limit: 1,
             ..SkuSearch::default()
         };

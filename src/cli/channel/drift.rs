@@ -4,14 +4,14 @@ use clap::{Args, Subcommand};
 
 use crate::cli::ask::{fetch, fetch_all};
 use crate::cli::import::change::Consent;
-use crate::cli::output::{Rows, cell, print_warning, show, show_found, table};
+use crate::cli::output::{Rows, cell, headings, show, show_found, table};
 use crate::cli::{CommandError, NodeAddress};
 use client::{ApiResponse, calls};
 use model::channels::{DriftDetails, DriftFilter, DriftsDecision};
 
 #[derive(Subcommand)]
 pub(crate) enum DriftCommand {
-    /// Lists unexplained differences between channels and the ledger that need a decision.
+    /// Lists the quantities of channels that no order explains, with the units on sale now and after each decision.
     #[command(after_help = "Example:\n  stockraft drift list")]
     List {
         #[command(flatten)]
@@ -25,12 +25,12 @@ pub(crate) enum DriftCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Accepts the channel's quantity: reads it again, and adjusts the ledger.
+    /// Accepts the channel's quantity as a count at the time when it was read. `change undo` takes it back.
     #[command(
         after_help = "Example:\n  stockraft drift accept 17\n  stockraft drift accept --channel woo --only 17,19,20"
     )]
     Accept(DecisionArgs),
-    /// Keeps the ledger's quantity, or restores it if an ERP has replaced it.
+    /// Keeps the ledger's quantity and puts withheld units back on sale, or restores it if an ERP has replaced it.
     #[command(
         after_help = "Example:\n  stockraft drift reject 17\n  stockraft drift reject --channel woo --only 17,19,20"
     )]
@@ -72,13 +72,13 @@ pub(crate) async fn run(command: DriftCommand) -> Result<(), CommandError> {
     let Some(id) = &args.id else { return decide_all(&args, accept).await };
     let call = if accept { calls::accept_drift(id) } else { calls::reject_drift(id) };
     let decided = fetch(&args.target, call).await?;
-    show(&args.target, &decided, |decided| table!([decided], [id, status]));
-    print_warning(decided.warning.as_deref());
+    show(&args.target, &decided, |decided| table!([decided], [id, status, change]));
     Ok(())
 }
 
 fn drift_rows(drifts: &[ApiResponse<DriftDetails>]) -> Rows {
     let mut rows = table!(drifts, [id, channel, sku, units, since]);
+    add_answers(&mut rows, &drifts.iter().map(|drift| &**drift).collect::<Vec<_>>());
     let locations: Vec<String> = drifts.iter().map(|response| location(response)).collect();
     let has_cause = drifts.iter().any(|drift| drift.cause.is_some());
     if has_cause || locations.iter().any(|at| Some(at) != locations.first()) {
@@ -87,6 +87,36 @@ fn drift_rows(drifts: &[ApiResponse<DriftDetails>]) -> Rows {
     if has_cause {
         add_column(&mut rows, "cause", drifts.iter().map(|response| cell(&response.cause)));
     }
+    rows
+}
+
+/// Adds the quantity that each shop showed, and the units on sale now and after each answer.
+fn add_answers(rows: &mut Rows, drifts: &[&DriftDetails]) {
+    if drifts.iter().all(|drift| drift.on_sale.is_none()) {
+        return;
+    }
+    let accepted = |drift: &&DriftDetails| match drift.to_count() {
+        Some(stock) => cell(&format!("count {stock}")),
+        None => cell(&drift.if_accepted),
+    };
+    add_column(rows, "shown", drifts.iter().map(|drift| cell(&drift.shown)));
+    add_column(rows, "shown_at", drifts.iter().map(|drift| cell(&drift.shown_at)));
+    add_column(rows, "on_sale", drifts.iter().map(|drift| cell(&drift.on_sale)));
+    add_column(rows, "if_accepted", drifts.iter().map(accepted));
+    add_column(rows, "if_rejected", drifts.iter().map(|drift| cell(&drift.if_rejected)));
+}
+
+/// A further table of drifts in shops, if there are any.
+pub(in crate::cli) fn question_rows(drifts: &[&DriftDetails]) -> Rows {
+    if drifts.is_empty() {
+        return Rows::new();
+    }
+    let mut rows = vec![headings(&["drift", "channel", "sku"])];
+    rows.extend(
+        drifts.iter().map(|drift| vec![cell(&drift.id), cell(&drift.channel), cell(&drift.sku)]),
+    );
+    add_answers(&mut rows, drifts);
+    rows.insert(0, Vec::new());
     rows
 }
 
@@ -119,10 +149,13 @@ async fn decide_all(args: &DecisionArgs, accept: bool) -> Result<(), CommandErro
         return Err(CommandError::Operation(reason));
     };
     let mut preview = table!(own.clone(), [id, sku, units, available]);
-    let after = own.clone().map(|response| {
-        cell(&response.available.map(|units| units.saturating_add(response.units)))
-    });
-    add_column(&mut preview, "if_accepted", after);
+    add_answers(&mut preview, &own.clone().map(|drift| &**drift).collect::<Vec<_>>());
+    if newest.followed {
+        let after = own.clone().map(|response| {
+            cell(&response.available.map(|units| units.saturating_add(response.units)))
+        });
+        add_column(&mut preview, "if_accepted", after);
+    }
     add_column(&mut preview, "location", own.clone().map(|response| location(response)));
     if consent.dry_run {
         show(target, &drifts, |_| preview);
@@ -133,13 +166,6 @@ async fn decide_all(args: &DecisionArgs, accept: bool) -> Result<(), CommandErro
         (!only.is_empty() || newest.followed).then(|| own.map(|drift| drift.id.clone()).collect());
     let decision = DriftsDecision { through: newest.id.clone(), accept, only: selection };
     let decided = fetch(target, calls::decide_drifts(channel, &decision)).await?;
-    show(target, &decided, |decided| {
-        if only.is_empty() {
-            table!([decided], [change, left])
-        } else {
-            table!([decided], [changes, left])
-        }
-    });
-    print_warning(decided.warning.as_deref());
+    show(target, &decided, |decided| table!([decided], [change, left]));
     Ok(())
 }

@@ -55,8 +55,8 @@ pub(crate) struct SetArgs {
     /// of it.
     #[arg(long, group = "settings", value_name = "LOCATIONS")]
     sells_from: Option<String>,
-    /// How to handle quantities edited in the shop's admin: record them as movements, hold them for review, or overwrite
-    /// them.
+    /// Who decides on a quantity edited in the shop's admin. ask (the default): a person. accept: the shop is right, if its
+    /// number is certain. overwrite: your stock is right, if nothing was sold. In doubt, both ask a person.
     #[arg(long, group = "settings", value_parser = one_of::<EditTreatment>())]
     edits: Option<OpenEnum<EditTreatment>>,
     #[command(flatten)]

@@ -4,7 +4,7 @@ use clap::Args;
 
 use crate::cli::ask::fetch;
 use crate::cli::import::change::Consent;
-use crate::cli::output::{Rows, cell, headings};
+use crate::cli::output::{Rows, cell, headings, print_error};
 use crate::cli::{CommandError, NodeAddress};
 use client::calls;
 use model::channels::PushRequest;
@@ -57,7 +57,9 @@ async fn release(args: &PushArgs) -> Result<(), CommandError> {
         None => fetch(target, calls::get_channel(channel)).await?.off_sale.clone(),
     };
     waiting.retain(|entry| {
-        entry.place() == channel.as_str() && (through.is_none() || entry.since <= through)
+        entry.place() == channel.as_str()
+            && entry.drift.is_none()
+            && (through.is_none() || entry.since <= through)
     });
     let times = releases(&waiting);
     if times.is_empty() {
@@ -70,7 +72,10 @@ async fn release(args: &PushArgs) -> Result<(), CommandError> {
     let consent = Consent { dry_run: false, yes: args.yes };
     consent.require(&off_sale_rows(&freed), "Put these units back on sale?")?;
     for (sku, time) in times {
-        fetch(target, calls::push_channel(channel, &PushRequest::release(sku, time))).await?;
+        let call = calls::push_channel(channel, &PushRequest::release(sku, time));
+        if let Some(change) = fetch(target, call).await?.change {
+            print_error(&format!("to undo the release of {sku:?}: stockraft change undo {change}"));
+        }
     }
     super::operate(target, calls::get_channel(channel)).await
 }

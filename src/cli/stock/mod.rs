@@ -13,6 +13,7 @@ use clap::{Args, Subcommand};
 use hyper::StatusCode;
 
 use super::ask::{client, fetch, fetch_all, fetch_at_most, show_all};
+use super::channel::drift::question_rows;
 use super::channel::push::off_sale_rows;
 use super::import::{FileArgs, LocationArgs, ReceiptArgs};
 use super::output::{Rows, cell, headings, show, table};
@@ -48,7 +49,7 @@ pub(super) enum StockCommand {
     /// Lists SKUs.
     #[command(
         after_help = "Example:\n  stockraft stock list --sku 'TEE-*' --location main --below 5\n  \
-        stockraft stock list --search 'blue mug' --sort days --limit 20"
+        stockraft stock list --search 'blue mug' --sort days --limit 20\n  stockraft stock list --only off_sale"
     )]
     List(StockFilterArgs),
     /// Shows a SKU's movements, newest first, with who recorded each, its reference and its reason.
@@ -184,7 +185,8 @@ pub(super) struct StockFilterArgs {
     /// Oversold SKUs.
     #[arg(long)]
     shortfall: bool,
-    /// Only SKUs that are sold out, low on stock, oversold, or without a listing and in no bundle.
+    /// Only SKUs that are sold out, low on stock, oversold, without a listing and in no bundle, or with units off
+    /// sale. off_sale lists these units with their reasons, and the drifts in shops.
     #[arg(long, value_parser = one_of::<StockCondition>())]
     only: Option<OpenEnum<StockCondition>>,
     /// Words that must all be in the SKU, its name or its barcode, in any letter case.
@@ -290,11 +292,26 @@ async fn list(args: StockFilterArgs) -> Result<(), CommandError> {
         ..SkuFilters::default()
     };
     let call = calls::list_stock().query(&filters);
+    if filters.only.is_some_and(|only| only == StockCondition::OffSale) {
+        let page = fetch_at_most(&target, call, limit.unwrap_or(u64::MAX)).await?;
+        show(&target, &page, |page| {
+            let skus: Vec<_> = page.items.iter().map(|stock| &**stock).collect();
+            off_sale(&skus).into_iter().skip(1).collect()
+        });
+        return Ok(());
+    }
     let Some(limit) = limit else { return show_all(&target, call, described_levels).await };
     show(&target, &fetch_at_most(&target, call, limit).await?, |page| {
         described_levels(&page.items)
     });
     Ok(())
+}
+
+/// The further tables of the units that are off sale, and of the drifts in shops.
+fn off_sale(skus: &[&StockDetails]) -> Rows {
+    let units: Vec<_> = skus.iter().flat_map(|stock| stock.off_sale.clone()).collect();
+    let drifts: Vec<_> = skus.iter().flat_map(|stock| &stock.drifts).collect();
+    [off_sale_rows(&units), question_rows(&drifts)].concat()
 }
 
 async fn by_day(
@@ -320,8 +337,7 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
             let query = StockQuery { at, ..StockQuery::default() };
             let stock = fetch(&target, calls::get_stock(&sku).query(&query)).await?;
             show(&target, &stock, |stock| {
-                [with_blocked(stock), off_sale_rows(&stock.off_sale), locations::of_sku(stock)]
-                    .concat()
+                [with_blocked(stock), off_sale(&[stock]), locations::of_sku(stock)].concat()
             });
         }
         StockCommand::Explain { channel, sku, listing, target } => {

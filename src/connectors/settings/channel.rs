@@ -47,7 +47,7 @@ pub struct ChannelConfig {
     /// Several locations instead: it shows their sum, and an order takes the first one that can ship all of it.
     #[serde(default)]
     pub sells_from: Vec<String>,
-    /// The treatment of quantities that are changed in its admin.
+    /// Who decides on quantities that are changed in its admin.
     #[serde(default)]
     pub edits: EditMode,
     /// The address and credentials of its API. Without them nothing is pushed, fetched or polled.

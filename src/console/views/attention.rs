@@ -160,12 +160,19 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
         }
         Action::Push => vec![action("Try again", "push", &[channel, sku]), goods],
         Action::EndRestoreWait => restore_button(item).into_iter().collect(),
-        Action::DecideDrift => {
+        Action::DecideDrift if item.location.is_some() => {
             let units = item.units.unwrap_or_default();
-            let side = if item.location.is_some() { "ERP" } else { "shop" };
-            let accept = format!("The {side} is right: apply {}{}", if units > 0 { "+" } else { "" }, grouped(units));
-            vec![action(&accept, "difference", &[drift, yes]), action("The stock is right", "difference", &[drift, no]), goods]
+            let accept = format!("The ERP is right: apply {}{}", if units > 0 { "+" } else { "" }, grouped(units));
+            vec![action(&accept, "difference", &[drift, yes]), action("My stock is right", "difference", &[drift, no]), goods]
         }
+        Action::DecideDrift => {
+            let answer = |side, result, accept| {
+                let label = format!("{side} is right: {} on sale", grouped(item.parameters.get(result)?));
+                Some(action(&label, "difference", &[drift, accept]))
+            };
+            [answer("The shop", "if_accepted", yes), answer("My stock", "if_rejected", no), Some(goods)].into_iter().flatten().collect()
+        }
+        Action::OpenChannel if item.code == Code::SecondWriter => vec![link("Review the changes", "channels/edits", &[channel]), shop],
         Action::DecideDrifts => vec![link("Review the changes", "channels/edits", &[channel])],
         Action::ListDifferences | Action::ListDrifts => vec![link("See the differences", "channels/differences", &[channel])],
         Action::DecideFeed => {
@@ -303,13 +310,15 @@ async fn decide(visit: &Visit) -> Outcome {
         accept: bool,
     }
     let Input { drift, accept } = visit.input()?;
-    let (call, done) = if accept {
-        (calls::accept_drift(&drift), "The difference is applied.")
-    } else {
-        (calls::reject_drift(&drift), "The stock stays as it is.")
+    let call = if accept { calls::accept_drift(&drift) } else { calls::reject_drift(&drift) };
+    let change = visit.fetch(call).await?.change;
+    // A decision on an ERP's quantity is no change.
+    let done = match (change, accept) {
+        (Some(_), _) => super::stock::off_sale::answered(accept),
+        (None, true) => "The difference is applied.",
+        (None, false) => "Your stock stays as it is.",
     };
-    let decided = visit.fetch(call).await?;
-    Ok(Done::new(done).warn(decided.warning).into())
+    Ok(super::changes::undoable(Done::new(done), change).into())
 }
 
 async fn feed(visit: &Visit) -> Outcome {
@@ -380,8 +389,10 @@ async fn release(visit: &Visit) -> Outcome {
         through: String,
     }
     let Input { channel, sku, through } = visit.input()?;
-    visit.call(calls::push_channel(&channel, &PushRequest::release(&sku, &through))).await?;
-    Ok(Done::new("The units are released. Any that went missing later stay off sale.").into())
+    let call = calls::push_channel(&channel, &PushRequest::release(&sku, &through));
+    let change = visit.fetch(call).await?.change;
+    let done = Done::new("The units are released. Any that went missing later stay off sale.");
+    Ok(super::changes::undoable(done, change).into())
 }
 
 async fn end_restore_wait(visit: &Visit) -> Outcome {

@@ -45,6 +45,8 @@ impl HomePage {
             ("warn", format!("{} may not match your stock", counted(listings, "listing")))
         } else if self.list.groups.iter().any(|group| group.urgent) {
             ("bad", "An urgent problem needs your attention".into())
+        } else if self.list.open_drifts > 0 {
+            ("warn", format!("{} to decide on", counted(self.list.open_drifts, "difference")))
         } else if audit.verified == audit.listings.max(1) {
             ("good", "Your shops match your stock".into())
         } else {

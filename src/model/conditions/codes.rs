@@ -226,12 +226,16 @@ codes! {
     DeadLetters = dead_letters(channel, messages): NotBooked, Critical, Redrive,
         "{messages:message} of {channel} could not be recorded, so sales may be missing from the stock.",
         "Remove the cause. Then try again.";
-    Drift = drift(channel, product, units, difference, sells_from, overwritten): Difference, Warning, DecideDrift,
-        "{channel} showed {difference} of {product}< at {sells_from}> than its orders explain.",
-        "Say which side is right. Until then, the stock stays as it is.";
-    DriftWithheld = drift_withheld(channel, product, units, difference, sells_from): Difference, Warning, DecideDrift,
-        "{channel} showed {difference} of {product}< at {sells_from}> than its orders explain.",
-        "Say which side is right. Until then, no shop sells these units.";
+    Drift = drift(channel, product, units, difference, sells_from, overwritten, shown, shown_at, on_sale, if_accepted, to_count, if_rejected):
+        Difference, Warning, DecideDrift,
+        "{channel} showed {shown} of {product}< at {sells_from}> on {shown_at}, which its orders do not explain. On sale now: {on_sale}.",
+        "<If the shop is right, {if_accepted} will be on sale. ><If the shop is right, count {to_count}. >If your stock is right, \
+         {if_rejected} will be on sale.";
+    DriftWithheld = drift_withheld(channel, product, units, difference, sells_from, withheld, shown, shown_at, on_sale, if_accepted, to_count, if_rejected):
+        Difference, Warning, DecideDrift,
+        "{channel} showed {shown} of {product}< at {sells_from}> on {shown_at}, which its orders do not explain. On sale now: {on_sale}.",
+        "<If the shop is right, {if_accepted} will be on sale. ><If the shop is right, count {to_count}. >If your stock is right, \
+         {if_rejected} will be on sale. Until then, no shop sells the missing {withheld:unit}.";
     ManyDrifts = many_drifts(channel, count, products, withheld): Difference, Warning, DecideDrifts,
         "{count:listing} changed in {channel} without an order: {products}.",
         "Their causes may differ. Review each, and accept only those that are right.< Until then, no shop sells the missing {withheld:unit}.>";
@@ -471,8 +475,8 @@ codes! {
     LocationLeft = location_left(channel, location, orders): ShopWarning, Info, None,
         "{channel} no longer sells from \"{location}\", which still has to ship {orders:open order} of it.", "";
     SecondWriter = second_writer(channel, last_write): SecondWriter, Warning, OpenChannel,
-        "{channel} gets quantities from another program, which are set back each time.",
-        "Switch off the stock sync of other apps there. This item goes a day after the last write.";
+        "{channel} gets quantities from another program.",
+        "Switch off the stock sync of other apps there, and then review the quantities that it left. This item goes a day after the last write.";
 
     // Listings
     PushRefused = push_refused(channel, product, leaving, leaving_name): Refused, Critical, Push,

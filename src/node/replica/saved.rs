@@ -59,6 +59,8 @@ fn upgrade(data: &mut Data) {
     // Values have grown by their new fields. A sum of old sizes would fall below zero when they are removed.
     data.changes.recount_bytes();
     data.responses.recount_bytes();
+    crate::leader::chores::ask_instead_of_overwrite(data);
+    data.upgrade_questions();
 }
 
 pub(super) fn write(data: &Data, to: &mut dyn Write) -> Result<(), CodecError> {

@@ -1,5 +1,4 @@
-//! Promise: if a quantity on a channel is edited by hand, the edit is found and corrected, and a person may decide
-//! that it was right.
+//! Promise: if a quantity on a channel is edited by hand, the lower number holds until a person decides who was right.
 
 use crate::support::mugs;
 use serde_json::{Value, json};
@@ -22,6 +21,7 @@ async fn an_edit_by_hand_is_found_and_decided_on() {
     .await;
     let node = &cluster.nodes[0];
     mugs::connect(node, &store).await;
+    assert_eq!(node.get("/v1/channels/south").await["edits"], "ask");
     let listing = async || node.get("/v1/stock/MUG").await["channels"]["south"].clone();
 
     store.set_available("MUG", 33).unwrap();
@@ -38,24 +38,20 @@ async fn an_edit_by_hand_is_found_and_decided_on() {
         !node.list("/v1/drifts", 1).await.is_empty()
     })
     .await;
-    until_true("the store is told the ledger's quantity", async || {
-        store.available("MUG") == Some(40)
-    })
-    .await;
     let drift = node.list("/v1/drifts", 1).await.remove(0);
-    assert_eq!((&drift["sku"], &drift["units"]), (&json!("MUG"), &json!(-7)), "{drift}");
+    let numbers = ["units", "shown", "withheld", "on_sale", "if_accepted", "if_rejected"];
+    assert_eq!(numbers.map(|name| &drift[name]), [-7, 33, 7, 33, 33, 40], "{drift}");
+    assert_eq!(store.available("MUG"), Some(33));
     let accept = format!("/v1/drifts/{}/accept", drift["id"].as_str().unwrap());
     assert_eq!(node.post(&accept, &json!({})).await.status, 200);
     assert_eq!(node.post(&accept, &json!({})).await.status, 422, "it was decided on");
     assert_eq!(node.get("/v1/stock/MUG").await["on_hand"], 33);
-    until_true("the store is told what it had", async || store.available("MUG") == Some(33)).await;
     assert_eq!(node.list("/v1/drifts", 1).await, Vec::<Value>::new());
 
     // The next edit is a mistake.
     store.set_available("MUG", 90).unwrap();
     node.post("/v1/channels/south/reconcile", &json!({})).await;
     until_true("the edit is overwritten", async || store.available("MUG") == Some(33)).await;
-    node.set_clock(2 * LATER_S);
     let drift = until("a second drift", async || node.list("/v1/drifts", 1).await.pop()).await;
     let reject = format!("/v1/drifts/{}/reject", drift["id"].as_str().unwrap());
     assert_eq!(node.post(&reject, &json!({})).await.status, 200);

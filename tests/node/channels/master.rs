@@ -3,9 +3,10 @@
 use marketplace::ShopKind;
 use serde_json::{Value, json};
 use testkit::clock::faketime;
-use testkit::{Cluster, Node, until_true};
+use testkit::{Cluster, Node, TOKEN, until, until_true};
 
 use super::connect::{connect, say, start};
+use crate::support::console::Browser;
 use crate::support::mugs;
 
 const WARNING: &str = "erp is the master of this stock";
@@ -95,4 +96,30 @@ async fn only_overdue_shipments_need_attention() {
     say(node, "drift accept --channel erp --yes").await.unwrap();
     follows_with(node, 30).await;
     assert!(differences(node).await.is_empty());
+}
+
+// "The shop is right" would send the number to all shops, and the ERP would replace it seconds later.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_question_beside_a_master_names_a_count_there() {
+    let store = mugs::store(30).await;
+    let cluster = Cluster::start(1, |node| node.more = mugs::channel(&store)).await;
+    let node = &cluster.nodes[0];
+    mugs::connect(node, &store).await;
+    let console = Browser::sign_in(node, TOKEN).await;
+    let edits = async || console.page("channels/edits?channel=south").await;
+    assert!(edits().await.contains("value=\"accept\""));
+    let odoo = start(ShopKind::Odoo, "MUG", 30).await;
+    connect(node, "erp", &odoo, "--opening new").await.unwrap();
+    follows_with(node, 30).await;
+    store.set_available("MUG", 45).unwrap();
+    node.post("/v1/channels/south/reconcile", &json!({})).await;
+    let drift = until("a question", async || node.list("/v1/drifts", 10).await.pop()).await;
+    assert_eq!((&drift["master"], &drift["if_accepted"]), (&json!("erp"), &Value::Null));
+    let page = edits().await;
+    for text in [&page, &say(node, "drift list").await.unwrap()] {
+        assert!(text.contains("count the product in erp"), "{text}");
+    }
+    assert!(!page.contains("The shop is right"), "{page}");
+    let accept = format!("/v1/drifts/{}/accept", drift["id"].as_str().unwrap());
+    assert_eq!(node.post(&accept, &json!({})).await.status, 422);
 }

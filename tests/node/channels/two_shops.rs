@@ -6,7 +6,9 @@ use marketplace::connect::{shop_config, shop_listing, shop_target};
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
 use serde_json::{Value, json};
 use testkit::checkout::PairedCheckout;
-use testkit::{Cluster, Node, TOKEN, stockraft, until_true};
+use testkit::{Cluster, Node, TOKEN, stockraft, until, until_true};
+
+use crate::support::console::{Browser, address};
 
 /// The SKU that the tests look at. There are eleven more.
 const SKU: &str = "P-1";
@@ -85,6 +87,27 @@ impl Seller {
             (self.store.available(SKU), self.woo.available(SKU)) == (Some(store), Some(woo))
         })
         .await;
+    }
+
+    /// Types a number into a shop, and waits for its question.
+    async fn edit(&self, shop: &SimulatedShop, sku: &str, units: i64) -> Value {
+        let name = shop.options().name.as_str();
+        shop.set_available(sku, units).unwrap();
+        self.run(&["channel", "push", name, sku]);
+        until(&format!("{name} has a question about {units} of {sku}"), async || {
+            let mut all = self.node().list(&format!("/v1/drifts?channel={name}"), 100).await;
+            all.retain(|drift| drift["sku"] == sku && drift["shown"] == units);
+            all.pop()
+        })
+        .await
+    }
+
+    /// The items about differences.
+    async fn alerts(&self) -> Vec<Value> {
+        let list = self.node().get("/v1/attention").await;
+        let groups = list["groups"].as_array().unwrap().iter();
+        let own = groups.filter(|group| group["kind"] == "difference");
+        own.flat_map(|group| group["items"].as_array().unwrap()).cloned().collect()
     }
 
     /// Loses the node's disk, and starts it again.
@@ -207,6 +230,7 @@ async fn a_second_writer_in_one_shop_does_not_close_the_other() {
     })
     .await;
     seller.show(0, 100).await;
+    assert_eq!(seller.alerts().await, Vec::<Value>::new(), "the other program is the one item");
     seller.close().await;
 }
 
@@ -228,26 +252,101 @@ async fn units_that_one_shop_sets_aside_are_sold_nowhere() {
     seller.close().await;
 }
 
-// One unit is broken, and somebody corrects the shop. Without a drift, the unit would be on sale again for good. And a
-// number that the shop no longer shows must not be booked.
+// One unit is broken, and somebody corrects the shop. An alert for each such unit would bury the real ones. But without
+// any sign, nobody would know why the unit is off sale.
 #[tokio::test(flavor = "multi_thread")]
-async fn one_unit_is_a_drift_and_is_read_again_before_it_is_booked() {
-    // A product poll must not find the later edits before the decision does.
-    let seller = Seller::open_with("poll = { products = \"0s\" }").await;
-    seller.woo.set_available(SKU, 99).unwrap();
-    seller.run(&["channel", "push", "woo", SKU]);
-    let node = seller.node();
-    until_true("it is a drift", async || !node.list("/v1/drifts", 1).await.is_empty()).await;
-    seller.show(100, 100).await;
-    let drift = node.list("/v1/drifts", 1).await.remove(0);
-    let accept = format!("/v1/drifts/{}/accept", drift["id"].as_str().unwrap());
-    seller.woo.set_available(SKU, 90).unwrap();
-    let response = node.post(&accept, &json!({})).await;
-    assert!(response.status == 422 && response.text().contains("shows 90"), "{}", response.text());
-    seller.woo.set_available(SKU, 99).unwrap();
-    let response = node.post(&accept, &json!({})).await;
-    assert_eq!(response.status, 200, "{}", response.text());
+async fn a_small_difference_is_shown_and_raises_no_alert() {
+    let seller = Seller::open().await;
+    let small = seller.edit(&seller.woo, SKU, 99).await;
     seller.show(99, 99).await;
+    assert_eq!((&small["escalated"], seller.alerts().await), (&json!(false), Vec::new()));
+    let console = Browser::sign_in(seller.node(), TOKEN).await;
+    let home = console.page("overview").await;
+    assert!(home.contains("1 open question") && home.contains("woo showed 99 of"), "{home}");
+    assert!(!home.contains("card good"), "{home}");
+    let product = console.page("stock/sku?sku=P-1").await;
+    assert!(product.contains("My stock is right: 100 on sale"), "{product}");
+    for command in [&["stock", "get", SKU][..], &["stock", "explain", "store", SKU]] {
+        let said = seller.run(command);
+        assert!(said.contains("lowered in the shop without an order"), "{said}");
+    }
+
+    let large = seller.edit(&seller.woo, "P-2", 80).await;
+    let [alert] = &seller.alerts().await[..] else { panic!("only the large one is an alert") };
+    let (text, cure) = (alert["text"].as_str().unwrap(), alert["cure"].as_str().unwrap());
+    assert!(text.starts_with("woo showed 80 of") && text.ends_with("On sale now: 80."), "{text}");
+    assert!(text.contains(large["shown_at"].as_str().unwrap()), "{text}");
+    assert!(cure.contains("shop is right, 80 will") && cure.contains("right, 100 will"), "{cure}");
+
+    let hide = json!({ "id": alert["id"], "version": alert["version"] });
+    assert_eq!(seller.node().post("/v1/attention/hide", &hide).await.status, 200);
+    seller.store.sell(&[("P-2", 1)]).unwrap();
+    until_true("the sale is recorded", async || seller.woo.available("P-2") == Some(79)).await;
+    assert_eq!(seller.alerts().await, Vec::<Value>::new(), "a sale ends no dismissal");
+    seller.close().await;
+}
+
+// A person types 120, sees it set back, and types 125, also into the other shop. The differences would add up to 170.
+#[tokio::test(flavor = "multi_thread")]
+async fn each_answer_gives_the_quantity_that_its_question_showed() {
+    let seller = Seller::open().await;
+    for (shop, units) in [(&seller.woo, 120), (&seller.woo, 125), (&seller.store, 125)] {
+        let drift = seller.edit(shop, SKU, units).await;
+        let numbers = ["on_sale", "if_accepted", "if_rejected"].map(|name| &drift[name]);
+        assert_eq!(numbers, [100, units, 100], "{drift}");
+        seller.show(100, 100).await;
+    }
+    let listed = seller.run(&["drift", "list"]);
+    assert!(listed.contains("if_accepted") && listed.lines().count() == 3, "{listed}");
+    let console = Browser::sign_in(seller.node(), TOKEN).await;
+    let page = console.page("stock/sku?sku=P-1").await;
+    assert_eq!(page.matches("The shop is right: 125 on sale").count(), 2, "{page}");
+    let mut changes = Vec::new();
+    while let Some(drift) = seller.node().list("/v1/drifts", 10).await.pop() {
+        let accept = format!("/v1/drifts/{}/accept", drift["id"].as_str().unwrap());
+        let decided = seller.node().call("POST", &accept, None).await.unwrap();
+        changes.push(decided["change"].as_u64().unwrap());
+        seller.show(125, 125).await;
+    }
+    for change in changes.iter().rev() {
+        seller.run(&["change", "undo", &change.to_string(), "--yes"]);
+    }
+    seller.show(100, 100).await;
+    assert!(!seller.node().list("/v1/drifts", 10).await.is_empty());
+    seller.close().await;
+}
+
+// Each row would need a visit to its product, and a slip of the hand would put missing units on sale for good.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_selection_from_two_shops_is_answered_and_undone() {
+    let seller = Seller::open().await;
+    let mut selection = Vec::new();
+    for (shop, sku, units) in
+        [(&seller.woo, SKU, 90), (&seller.store, "P-2", 130), (&seller.woo, "P-3", 70)]
+    {
+        let drift = seller.edit(shop, sku, units).await;
+        let id = drift["id"].as_str().unwrap();
+        selection.push(format!("drift={id}%20{}", shop.options().name));
+    }
+    let listed = async || {
+        let skus = seller.node().list("/v1/stock?only=off_sale", 2).await;
+        skus.iter().map(|stock| stock["sku"].as_str().unwrap()).collect::<Vec<_>>().join(" ")
+    };
+    assert_eq!(listed().await, "P-1 P-2 P-3");
+    let said = seller.run(&["stock", "list", "--only", "off_sale"]);
+    assert!(said.contains("130") && said.contains("P-3") && !said.contains("P-4"), "{said}");
+    seller.show(90, 90).await;
+
+    let console = Browser::sign_in(seller.node(), TOKEN).await;
+    assert_eq!(console.page("stock/off-sale").await.matches("name=\"drift\"").count(), 3);
+    let reject = format!("/console/stock/off-sale?accept=false&{}", selection[..2].join("&"));
+    let response = console.act(&reject).await;
+    assert!(response.contains("Still open in woo: 1 question"), "{response}");
+    assert_eq!(listed().await, "P-3");
+    seller.show(100, 100).await;
+    console.act(address(&response, "/console/stock/off-sale/undo")).await;
+    assert_eq!(listed().await, "P-1 P-2 P-3");
+    seller.show(90, 90).await;
     seller.close().await;
 }
 
@@ -274,7 +373,6 @@ async fn an_accepted_edit_reaches_the_other_shop_and_can_be_undone() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_in_a_shop_is_one_decision() {
     let seller = Seller::open().await;
-    seller.run(&["channel", "set", "woo", "--edits", "ask"]);
     for n in 1..=12 {
         seller.woo.set_available(&format!("P-{n}"), 60).unwrap();
     }

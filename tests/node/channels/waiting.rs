@@ -5,6 +5,7 @@ use testkit::clock::faketime;
 use testkit::{Cluster, TOKEN, until_true};
 
 use crate::support::command::{at, run};
+use crate::support::console::{Browser, address};
 use crate::support::mugs;
 
 const PUSH: &str = "/v1/channels/south/push";
@@ -38,15 +39,13 @@ async fn a_person_releases_the_units_that_they_saw() {
     run(&mut at(node, "channel status south")).ends(0, "orders could not be checked");
     assert!(node.get("/v1/attention").await.to_string().contains("units_waiting"));
 
-    let origin = [("sec-fetch-site", "same-origin")];
-    let signed_in =
-        node.api("POST", "/console/sign-in", &origin, format!("token={TOKEN}")).await.unwrap();
-    let headers =
-        [origin[0], ("cookie", signed_in.header("set-cookie").split(';').next().unwrap())];
-    let page = node.api("GET", "/console/stock/sku?sku=MUG", &headers, "").await.unwrap().text();
+    run(&mut at(node, "stock list --only off_sale")).ends(0, "orders could not be checked");
+    let console = Browser::sign_in(node, TOKEN).await;
+    let list = console.page("stock/off-sale").await;
+    assert!(list.contains("Select 7 units of MUG in south"), "{list}");
+    let page = console.page("stock/sku?sku=MUG").await;
     assert!(page.contains("Release 7 units"), "{page}");
-    let action =
-        page.split('"').find(|part| part.starts_with("/console/attention/release")).unwrap();
+    let action = address(&page, "/console/attention/release");
 
     lose(9, 42 * 60).await;
     for body in [
@@ -60,10 +59,13 @@ async fn a_person_releases_the_units_that_they_saw() {
     run(&mut at(node, "channel push south --end-restore-wait")).ends(0, "south");
     run(&mut at(node, "channel push south MUG --release")).ends(1, "--yes");
     assert!(missing(9).await);
-    let response = node.api("POST", &action.replace("&amp;", "&"), &headers, "").await.unwrap();
-    assert!(missing(2).await, "{}", response.text());
-    run(&mut at(node, "channel push south --all --release --yes")).ends(0, "MUG");
+    let response = console.act(action).await;
+    assert!(missing(2).await, "{response}");
+    run(&mut at(node, "channel push south --all --release --yes")).ends(0, "change undo");
     until_true("all units are on sale", async || store.available("MUG") == Some(40)).await;
+    run(&mut at(node, "change undo last --yes")).ends(0, "");
+    until_true("the last two are off sale again", async || store.available("MUG") == Some(38))
+        .await;
     cluster.nodes[0].stop().await;
     store.shutdown().await;
 }

@@ -58,6 +58,9 @@ const WITH_INTERFACES: [Release; 4] = [RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RE
 /// An order that one node had answered with 200 and that no other node had received.
 const LEFT: u64 = 9_000;
 
+/// A line for the last channel of [`shops`].
+const OVERWRITE: &str = "edits = \"overwrite\"\n";
+
 /// The last answers of a release.
 struct KnownAnswers {
     by_path: Value,
@@ -165,6 +168,16 @@ async fn says(node: &Node, responses: &KnownAnswers) {
     }
 }
 
+/// Checks the modes of two shops that had `overwrite`. As a mere default, it would put a broken last unit back on sale.
+async fn only_the_file_keeps_overwrite(node: &Node) {
+    until_true("the file's mode is back", async || {
+        node.get("/v1/channels/west").await["edits"] == "overwrite"
+    })
+    .await;
+    let south = node.get("/v1/channels/south").await;
+    assert!(south["edits"] == "ask" && south["settings"].get("former_edits").is_none(), "{south}");
+}
+
 // A seller who upgrades has months of sales and counts in the ledger. If a quantity changes then, or three nodes
 // disagree, nobody can say any more which number is right.
 #[tokio::test(flavor = "multi_thread")]
@@ -207,6 +220,7 @@ async fn upgrade_three_nodes(release: Release) {
     let stores = gone.local_addr().unwrap().to_string();
     let mut cluster = plan([stores.as_str(); 2], &faketime);
     for node in &mut cluster.nodes {
+        node.more += OVERWRITE;
         let (packed, data) = (release.file("data.tgz"), format!("node-{}/data", node.id));
         tar(&["-xzf", packed.to_str().unwrap(), &data], node.dir.parent().unwrap());
         node.set_clock(responses.later_s);
@@ -242,6 +256,7 @@ async fn upgrade_three_nodes(release: Release) {
         })
         .await;
     }
+    only_the_file_keeps_overwrite(nodes[0]).await;
     agree(&nodes).await;
 
     let sold = orders::create(LEFT + 200, "MUG", 1);
@@ -308,7 +323,7 @@ async fn restore_backup(release: Release) {
     let mut cluster = Cluster::plan(1, |node| {
         node.with_clock(&faketime);
         node.set_clock(responses.later_s);
-        node.more = shops([stores.as_str(); 2]);
+        node.more = shops([stores.as_str(); 2]) + OVERWRITE;
     });
     let node = &mut cluster.nodes[0];
     node.start().await;
@@ -318,6 +333,7 @@ async fn restore_backup(release: Release) {
     let done = restore.args(["--node", &url, "--token", TOKEN]).output().unwrap();
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
     says(node, &responses).await;
+    only_the_file_keeps_overwrite(node).await;
     let verdict = node.get("/cluster/verify").await;
     assert_eq!(verdict["ok"], true, "{verdict}");
 }

@@ -23,4 +23,24 @@ impl<'a> Browser<'a> {
         let headers = [SAME_ORIGIN, ("cookie", self.cookie.as_str())];
         self.node.api(method, path, &headers, form).await.unwrap()
     }
+
+    /// The HTML of a page below `/console/`.
+    pub(crate) async fn page(&self, path: &str) -> String {
+        let response = self.send("GET", &format!("/console/{path}"), String::new()).await;
+        assert_eq!(response.status, 200, "{path}: {}", response.text());
+        response.text()
+    }
+
+    /// Sends an action by its address in a page. Returns the page that follows, which has the message.
+    pub(crate) async fn act(&self, address: &str) -> String {
+        let address = address.replace("&amp;", "&").replace("&#38;", "&");
+        let response = self.send("POST", &address, String::new()).await;
+        assert_eq!(response.status, 303, "{address}: {}", response.text());
+        self.page("overview").await
+    }
+}
+
+/// The first address in a page that begins with this text.
+pub(crate) fn address<'a>(page: &'a str, start: &str) -> &'a str {
+    page.split('"').find(|part| part.starts_with(start)).expect(page)
 }

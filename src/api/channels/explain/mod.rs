@@ -226,7 +226,7 @@ struct ExplainPath<'a> {
     allocation: Allocation,
     /// The units that stay off sale for its own drift.
     withheld: i64,
-    /// The units that only this listing offers for its own drift.
+    /// The units by which only this listing differs for its own drift; below 0 after another program's fall.
     kept: i64,
     /// Why calls for it fail, if this node makes them.
     call_error: Option<&'a str>,
@@ -358,10 +358,14 @@ impl ExplainPath<'_> {
             step("held", Some(held), held_by.into());
             why += " and held. The channel's own held units come on top: it subtracts them itself";
         }
-        if self.kept > 0 {
-            let kept_for = "added in the shop and not decided on; only this listing offers them";
+        if self.kept != 0 {
+            let kept_for = if self.kept > 0 {
+                "added in the shop and not decided on; only this listing offers them"
+            } else {
+                "removed by another program and not decided on; only this listing lacks them"
+            };
             step("kept", Some(self.kept), kept_for.into());
-            why += ". Kept units come on top";
+            why += ". Kept units are added to that";
         }
         if listing.carried() > 0 {
             why += ". Units that were added in the shop come on top, until its orders are checked";

@@ -137,7 +137,7 @@ impl LevelExport {
             text: filters.search.as_deref().unwrap_or_default(),
             with_archived: filters.archived
                 || !self.is_of_products
-                || self.only == Some(StockCondition::Oversold),
+                || self.only.is_some_and(crate::stock::search::includes_archived),
             limit: usize::MAX,
             ..SkuSearch::default()
         };

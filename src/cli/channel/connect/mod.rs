@@ -64,8 +64,8 @@ pub(crate) struct ConnectArgs {
     /// of it.
     #[arg(long, value_name = "LOCATIONS")]
     sells_from: Option<String>,
-    /// How to handle quantities edited in the shop's admin: record them as movements, hold them for review, or overwrite
-    /// them.
+    /// Who decides on a quantity edited in the shop's admin. ask (the default): a person. accept: the shop is right, if its
+    /// number is certain. overwrite: your stock is right, if nothing was sold. In doubt, both ask a person.
     #[arg(long, value_parser = one_of::<EditTreatment>())]
     edits: Option<OpenEnum<EditTreatment>>,
     /// The automatic linking mode. By default, listings create their SKUs.

@@ -136,16 +136,16 @@ fn prompt_edits(request: &mut ConnectRequest) -> Result<(), CommandError> {
         return Ok(());
     }
     print_error(
-        "\nyes: such edits update your other shops\nsometimes: you are asked each time\nno: they are set back",
+        "\nask: you decide each time\naccept: the shop is right, if its number is certain\n\
+         overwrite: your stock is right, if nothing was sold",
     );
-    let question = "Do you change stock in this shop's admin?";
-    let mode = match choice(question, &["yes", "sometimes", "no"], Some("no"))?.as_str() {
-        "yes" => "accept",
-        "sometimes" => "ask",
-        // Setting edits back is the default.
-        _ => return Ok(()),
-    };
-    request.settings.insert("edits".into(), mode.into());
+    let question = "Who decides on a quantity that is changed in this shop's admin?";
+    let mode = choice(question, &["ask", "accept", "overwrite"], Some("ask"))?;
+    if mode == "ask" {
+        // That is the default, and a channel that is connected again keeps its mode.
+        return Ok(());
+    }
+    request.settings.insert("edits".into(), mode);
     Ok(())
 }
 

@@ -1,24 +1,26 @@
-//! The edits in a shop's admin: their treatment, and those that wait for a decision.
+//! The edits in a shop's admin: who decides on them, and those that wait for a decision.
 
 use askama::Template;
-use serde::Deserialize;
 
 use super::named;
-use crate::filters::{self, address, counted};
+use crate::filters::{self, address};
 use crate::reply::{self, Done, Outcome, Rejection};
+use crate::views::stock::locations;
 use crate::visit::Visit;
 use client::calls;
-use model::channels::{DecidedDrifts, DriftDetails, DriftFilter, DriftsDecision};
+use model::channels::{ChannelDetails, DriftDetails, DriftFilter};
 use model::manage::ChannelEdit;
 use model::page::{ListPage, PAGE_MAX, Paging};
 
 #[derive(Template)]
 #[template(path = "channels/edits.html")]
-struct EditsPage {
+struct EditsPage<'a> {
+    visit: &'a Visit,
     channel: String,
     edits: String,
+    masters: Vec<String>,
     drifts: ListPage<DriftDetails>,
-    may_write: bool,
+    may_accept: bool,
 }
 
 pub(super) async fn page(visit: &Visit) -> Outcome {
@@ -26,9 +28,28 @@ pub(super) async fn page(visit: &Visit) -> Outcome {
     let call = calls::list_drifts()
         .query(&DriftFilter { channel: Some(shop.name.clone()) })
         .query(&Paging { limit: Some(PAGE_MAX), cursor: None });
-    let (drifts, may_write) = (visit.fetch(call).await?, visit.may_write());
+    let (drifts, masters) = (visit.fetch(call).await?, masters(visit, &shop).await?);
+    let may_accept = drifts.items.iter().any(|drift| drift.if_accepted.is_some());
     let edits = shop.definition.edits.unwrap_or_default().to_string();
-    reply::page("Edits", &EditsPage { channel: shop.name, edits, drifts, may_write })
+    let page = EditsPage { visit, channel: shop.name, edits, masters, drifts, may_accept };
+    reply::page("Edits", &page)
+}
+
+/// The systems that report a shop's stock. Empty if any of its locations has none.
+async fn masters(visit: &Visit, shop: &ChannelDetails) -> Result<Vec<String>, Rejection> {
+    let mut sold = locations::all(visit, true).await?;
+    sold.retain(|location| location.shops.contains(&shop.name));
+    let managers = sold.into_iter().map(|location| location.role.channel.or(location.role.feed));
+    let mut masters = managers.collect::<Option<Vec<_>>>().unwrap_or_default();
+    // An ERP that gets quantities follows the stock here.
+    let channels = super::all(visit).await?;
+    let mut followers = channels.iter().filter(|erp| erp.erp.is_some() && erp.definition.pushes);
+    if followers.any(|erp| masters.contains(&erp.name)) {
+        return Ok(Vec::new());
+    }
+    masters.sort_unstable();
+    masters.dedup();
+    Ok(masters)
 }
 
 pub(super) async fn choose(visit: &Visit) -> Outcome {
@@ -41,29 +62,4 @@ pub(super) async fn choose(visit: &Visit) -> Outcome {
     Ok(Done::new(format!("Saved. This applies to the next edits in {}.", shop.name))
         .undo(undo)
         .into())
-}
-
-pub(super) async fn decide(visit: &Visit) -> Outcome {
-    #[derive(Deserialize)]
-    struct Input {
-        channel: String,
-        through: String,
-        accept: bool,
-        /// The number of edits that the page showed.
-        rows: usize,
-    }
-    let Input { channel, through, accept, rows } = visit.input()?;
-    let selected = visit.values("drift");
-    if selected.is_empty() {
-        return Err(Rejection::new("Select at least one edit."));
-    }
-    // A whole page, such as that of an import, becomes one change with one undo.
-    let only = (selected.len() != rows).then_some(selected);
-    let call = calls::decide_drifts(&channel, &DriftsDecision { through, accept, only });
-    let DecidedDrifts { left, change, changes, warning } = visit.fetch(call).await?;
-    let done =
-        if changes.is_empty() { "The stock stays as it is." } else { "The edits are recorded." };
-    let left = (left > 0).then(|| format!(" Still to decide: {}.", counted(left, "edit")));
-    let done = Done::new(format!("{done}{}", left.unwrap_or_default())).warn(warning);
-    Ok(crate::views::changes::undoable(done, change).into())
 }

@@ -49,7 +49,6 @@ pub(super) const ROUTES: &[Route] = routes![
     action "channels/disconnect" => disconnect::disconnect,
     page "channels/edits" => edits::page,
     action "channels/edits" => edits::choose,
-    action "channels/drifts" => edits::decide,
     page "channels/erp" => master::open,
     page "channels/differences" => master::differences,
     action "channels/differences" => master::decide,

@@ -1,5 +1,5 @@
 //! The page `stock`: all SKUs, with a search and filters. `sku` is the page of one, and `edit` has the actions of both.
-//! `new`, `selected` and `locations` are further pages, and `movements` records what is typed on them.
+//! `new`, `selected`, `off_sale` and `locations` are further pages, and `movements` records what is typed on them.
 
 mod chart;
 mod discontinue;
@@ -7,6 +7,7 @@ mod edit;
 pub(super) mod locations;
 mod movements;
 mod new;
+pub(super) mod off_sale;
 mod picker;
 mod selected;
 mod shown;
@@ -36,6 +37,9 @@ pub(super) const ROUTES: &[Route] = routes![
     page "stock/picker" => picker::suggest,
     page "stock/export" => export,
     page "stock/locations" => locations::page,
+    page "stock/off-sale" => off_sale::page,
+    action "stock/off-sale" => off_sale::decide,
+    action "stock/off-sale/undo" => off_sale::undo,
     page "stock/new" => new::page,
     page "stock/edit" => selected::edit_page,
     page "stock/transfer" => selected::transfer_page,

@@ -74,6 +74,7 @@ fn reasons(explained: &Explained, stock: &StockDetails, is_closed: bool) -> Vec<
         some(unheard, "gone from the shop without an order yet"),
         some(held, "held for unpaid orders, drafts or undecided edits"),
         some(step("kept").unwrap_or(0), "more from an undecided edit"),
+        some(-step("kept").unwrap_or(0), "fewer, as another program set it"),
         some(step("unshipped").unwrap_or(0), "that the shop may offer again when its orders ship"),
         some(elsewhere, "more at locations that this shop does not use"),
     ];

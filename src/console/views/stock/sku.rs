@@ -86,9 +86,10 @@ pub(super) async fn page(visit: &Visit) -> Outcome {
     reply::page(stock.name.as_ref().unwrap_or(sku), &page)
 }
 
-/// The SKU's own units that are off sale, then those of its bundles and components.
+/// The SKU's own units that are off sale, except those of its questions. Then those of its bundles and components.
 fn off_sale(stock: &StockDetails, listings: &[Shown]) -> Vec<OffSaleUnits> {
     let mut all = stock.off_sale.clone();
+    all.retain(|entry| entry.drift.is_none());
     for entry in listings.iter().flat_map(|shown| &shown.explained.off_sale) {
         if entry.sku != stock.sku && !all.contains(entry) {
             all.push(entry.clone());

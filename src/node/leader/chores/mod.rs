@@ -1,5 +1,6 @@
 //! Tasks of the leader.
 
+mod former_edits;
 mod missing;
 
 use std::collections::BTreeSet;
@@ -18,6 +19,8 @@ use crate::poll::survey::is_surveyed;
 use crate::queue::route;
 use crate::replica::cluster_view::ClusterView;
 use config::{Builtin, Config, cron};
+pub use former_edits::FORMER_EDITS_KEY;
+pub(crate) use former_edits::ask_instead_of_overwrite;
 pub use missing::{missing_channel_hint, missing_channels};
 
 /// Shortest pause between two tasks, and how often an empty cluster is checked.
@@ -49,6 +52,7 @@ pub async fn run(
 async fn work(config: &Config, cluster: &impl ClusterView, clock: &Clock) {
     let mut changed = cluster.watch();
     let mut topics = ConfiguredTopics::of(config);
+    let mut overwriting = former_edits::NamedInFile::of(config);
     let mut unread = BTreeSet::new();
     loop {
         changed.borrow_and_update();
@@ -76,6 +80,8 @@ async fn work(config: &Config, cluster: &impl ClusterView, clock: &Clock) {
             let policies = config.policies.iter().map(Into::into).collect();
             let locations = config.ledger.locations.clone();
             Command::Seed { channels: config.definitions(), policies, locations }
+        } else if let Some(command) = cluster.read_state(|state| overwriting.next(state.data())) {
+            command
         } else if !fired.is_empty() {
             Command::Queue(fired)
         } else if let Some(channel) = reconciled {
@@ -90,6 +96,7 @@ async fn work(config: &Config, cluster: &impl ClusterView, clock: &Clock) {
         };
         match cluster.propose(&command, CHORE_TIMEOUT).await {
             Ok(reply) => {
+                overwriting.record_decided(&command);
                 if !topics.configured.is_empty() {
                     // The topics exist now, or were refused for good. The channels need not wait for them.
                     topics.configured.clear();
