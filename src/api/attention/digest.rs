@@ -48,6 +48,8 @@ pub(super) fn edits(data: &Data, last: Option<Millis>) -> DigestSection<ChangeDe
         change.header.kind == ChangeKind::Movements
             && change.header.digest == Key::default()
             && change.undo.is_none()
+            // A rejection and a release move nothing.
+            && change.chunks > 0
     });
     let count = found.clone().count();
     let first = found.take(NAMED_MAX).map(|(id, change)| crate::changes::details(*id, change));

@@ -4,8 +4,9 @@ use clap::Args;
 
 use crate::cli::ask::fetch;
 use crate::cli::import::change::Consent;
-use crate::cli::output::{Rows, cell, headings, print_error};
+use crate::cli::output::{Rows, cell, headings};
 use crate::cli::{CommandError, NodeAddress};
+use base::terminal::print_error;
 use client::calls;
 use model::channels::PushRequest;
 use model::off_sale::{OffSaleUnits, releases};
