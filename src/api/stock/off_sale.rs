@@ -161,10 +161,12 @@ mod tests {
         let command = Command::Request { idempotency: None, request, token: None };
         let _ = state.apply(Stamp { index: 1, now: 1 }, command);
         let mut data = state.data().clone();
-        assert!(of_level(&data, "MUG", "main").is_none());
+        let is_listed = |data: &Data| has_any(data, "MUG", data.stock.get("MUG").unwrap());
+        assert!(of_level(&data, "MUG", "main").is_none() && !is_listed(&data));
         let stock = Arc::make_mut(data.stock.get_mut("MUG").unwrap());
         stock.levels.entry("main").unfound = Amount::from(2_i64);
         let shown = crate::http::view::stock(&data, 1, "MUG").unwrap().off_sale.remove(0);
         assert_eq!((shown.place(), shown.units, shown.reason.name()), ("main", 2, "out_of_stock"));
+        assert!(is_listed(&data));
     }
 }

@@ -136,11 +136,29 @@ fn restore_button(item: &AttentionItem) -> Option<Button> {
     Some(action(&format!("Stop waiting for {shop}"), "restore", &[("channel", shop)]))
 }
 
+/// The answers that a difference has, each with its result.
+fn answers(item: &AttentionItem) -> impl Iterator<Item = Button> {
+    let on_sale = |side: &str, result: &str| {
+        Some(format!("{side} is right: {} on sale", grouped(item.parameters.get(result)?)))
+    };
+    let labels = if item.location.is_some() {
+        let units = item.units.unwrap_or_default();
+        let sign = if units > 0 { "+" } else { "" };
+        [format!("The ERP is right: apply {sign}{}", grouped(units)), "My stock is right".into()]
+            .map(Some)
+    } else {
+        [on_sale("The shop", "if_accepted"), on_sale("My stock", "if_rejected")]
+    };
+    let drift = ("drift", item.drift.as_deref().unwrap_or_default());
+    labels.into_iter().zip(["true", "false"]).filter_map(move |(label, accept)| {
+        Some(action(&label?, "difference", &[drift, ("accept", accept)]))
+    })
+}
+
 #[rustfmt::skip]
 fn buttons(item: &AttentionItem) -> Vec<Button> {
-    let [channel, sku, order, feed, drift, location] =
-        [("channel", &item.channel), ("sku", &item.sku), ("order", &item.order), ("feed", &item.feed),
-            ("drift", &item.drift), ("location", &item.location)]
+    let [channel, sku, order, feed, location] =
+        [("channel", &item.channel), ("sku", &item.sku), ("order", &item.order), ("feed", &item.feed), ("location", &item.location)]
         .map(|(name, value)| (name, value.as_deref().unwrap_or_default()));
     let (yes, no) = (("accept", "true"), ("accept", "false"));
     let shop = link("Open the shop", "channels/channel", &[channel]);
@@ -160,18 +178,7 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
         }
         Action::Push => vec![action("Try again", "push", &[channel, sku]), goods],
         Action::EndRestoreWait => restore_button(item).into_iter().collect(),
-        Action::DecideDrift if item.location.is_some() => {
-            let units = item.units.unwrap_or_default();
-            let accept = format!("The ERP is right: apply {}{}", if units > 0 { "+" } else { "" }, grouped(units));
-            vec![action(&accept, "difference", &[drift, yes]), action("My stock is right", "difference", &[drift, no]), goods]
-        }
-        Action::DecideDrift => {
-            let answer = |side, result, accept| {
-                let label = format!("{side} is right: {} on sale", grouped(item.parameters.get(result)?));
-                Some(action(&label, "difference", &[drift, accept]))
-            };
-            [answer("The shop", "if_accepted", yes), answer("My stock", "if_rejected", no), Some(goods)].into_iter().flatten().collect()
-        }
+        Action::DecideDrift => answers(item).chain([goods]).collect(),
         Action::OpenChannel if item.code == Code::SecondWriter => vec![link("Review the changes", "channels/edits", &[channel]), shop],
         Action::DecideDrifts => vec![link("Review the changes", "channels/edits", &[channel])],
         Action::ListDifferences | Action::ListDrifts => vec![link("See the differences", "channels/differences", &[channel])],

@@ -248,6 +248,8 @@ async fn units_that_one_shop_sets_aside_are_sold_nowhere() {
         .await;
         let explained = seller.run(&["stock", "explain", "woo", SKU]);
         assert_eq!(explained.contains("a draft order or a transfer"), aside > 0, "{explained}");
+        let listed = seller.run(&["stock", "list", "--only", "off_sale"]);
+        assert_eq!(listed.contains("a draft order or a transfer"), aside > 0, "{listed}");
     }
     seller.close().await;
 }
