@@ -13,8 +13,9 @@ use tokio::time::Instant;
 
 use crate::metrics::BreakerState;
 
+use super::retry::outage_pause_max;
+
 const PAUSE_MIN: Duration = Duration::from_millis(200);
-const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// Failures in a row that open the breaker.
 const FAILURES_MAX: u32 = 3;
 /// After this time without an answer to a probe, another call may probe.
@@ -199,7 +200,9 @@ impl RateLimiter {
         let pause = inner.pause;
         inner.failures = inner.failures.saturating_add(1);
         inner.probe = None;
-        inner.pause = Backoff::new(PAUSE_MIN, PAUSE_MAX).after(pause);
+        // Each failure is followed by a pause of up to the first limit.
+        let lasted = outage_pause_max(Duration::ZERO) * inner.failures;
+        inner.pause = Backoff::new(PAUSE_MIN, outage_pause_max(lasted)).after(pause);
         inner.rest(pause);
     }
 

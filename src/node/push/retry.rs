@@ -9,13 +9,17 @@ use base::Backoff;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use connectors::RowOutcome;
+use connectors::{QuantityRow, RowOutcome};
 
 const PAUSE_MIN: Duration = Duration::from_millis(200);
 /// Longest pause of a listing that the channel refuses while it accepts others. It may accept this one tomorrow.
 const ROW_PAUSE_MAX: Duration = Duration::from_secs(300);
-/// Longest pause while the channel accepts nothing. It may be down, and nothing should wait long once it is back.
-const CALL_PAUSE_MAX: Duration = Duration::from_secs(30);
+
+/// The longest pause while a channel has accepted nothing for this long. Once a short outage ends, a sale is pushed within its
+/// window. A long one must not use up the channel's calls.
+pub(super) const fn outage_pause_max(lasted: Duration) -> Duration {
+    Duration::from_secs(if lasted.as_secs() < 600 { 3 } else { 30 })
+}
 
 /// The SKUs whose last call failed or was refused.
 #[derive(Default)]
@@ -38,17 +42,20 @@ struct PausedListing {
     until: Instant,
     /// Most SKUs that the next call with this one may have.
     together: usize,
+    /// The quantity that the channel refused by itself.
+    refused: Option<i64>,
 }
 
 impl RetrySchedule {
     /// Records the channel's answers for rows.
     pub(super) fn record_response<'a>(
         &self,
-        rows: impl Iterator<Item = (&'a str, &'a RowOutcome)>,
+        rows: impl Iterator<Item = (&'a QuantityRow, &'a RowOutcome)>,
     ) {
         let mut inner = self.0.lock();
         let mut recovers = false;
-        for (sku, outcome) in rows {
+        for (row, outcome) in rows {
+            let sku = row.place.sku.as_str();
             match outcome {
                 RowOutcome::Refused
                 | RowOutcome::Held(_)
@@ -56,9 +63,8 @@ impl RetrySchedule {
                 | RowOutcome::UnknownInstead { .. }
                 | RowOutcome::Unclear(_) => {
                     // A channel may report an outage row by row.
-                    let is_own = inner.took_since(sku);
-                    let max = if is_own { ROW_PAUSE_MAX } else { CALL_PAUSE_MAX };
-                    inner.rest(sku, max, usize::MAX);
+                    let refused = inner.took_since(sku).then_some(row.quantity);
+                    inner.rest(sku, refused, usize::MAX);
                 }
                 RowOutcome::Confirmed
                 | RowOutcome::Followed { .. }
@@ -94,7 +100,7 @@ impl RetrySchedule {
         let is_down = !skus.clone().all(|sku| inner.took_since(sku));
         let half = (skus.clone().count() / 2).max(1);
         // Use the shorter pause of an outage: one may have begun with these.
-        skus.for_each(|sku| inner.rest(sku, CALL_PAUSE_MAX, half));
+        skus.for_each(|sku| inner.rest(sku, None, half));
         inner.fails = true;
         is_down
     }
@@ -107,6 +113,12 @@ impl RetrySchedule {
     /// Returns true while a SKU pauses before its retry.
     pub(super) fn rests(&self, sku: &str) -> bool {
         self.0.lock().rests.get(sku).is_some_and(|rest| Instant::now() < rest.until)
+    }
+
+    /// Returns true if the channel refused a higher quantity of a SKU than its `target`. That lowering does not pause.
+    pub(super) fn is_lowered(&self, sku: &str, target: impl FnOnce() -> Option<i64>) -> bool {
+        let refused = self.0.lock().rests.get(sku).and_then(|rest| rest.refused);
+        refused.is_some_and(|refused| target().is_some_and(|target| target < refused))
     }
 
     /// When the next pause ends.
@@ -150,13 +162,18 @@ impl RetryScheduleInner {
         self.rests.get(sku).is_some_and(|rest| self.took > Some(rest.since))
     }
 
-    fn rest(&mut self, sku: &str, max: Duration, together: usize) {
+    fn rest(&mut self, sku: &str, refused: Option<i64>, together: usize) {
         let now = Instant::now();
         // A SKU that was not retried by then has nothing left to push.
         self.rests.retain(|_, rest| now < rest.until + ROW_PAUSE_MAX);
+        let lasted = self.rests.get(sku).map_or(Duration::ZERO, |rest| now - rest.since);
+        let max = if refused.is_some() { ROW_PAUSE_MAX } else { outage_pause_max(lasted) };
         let backoff = Backoff::new(PAUSE_MIN, max);
         let before = self.rests.get(sku).map(|rest| (rest.since, backoff.after(rest.pause)));
         let (since, pause) = before.unwrap_or((now, PAUSE_MIN));
-        self.rests.insert(sku.into(), PausedListing { since, pause, until: now + pause, together });
+        self.rests.insert(
+            sku.into(),
+            PausedListing { since, pause, until: now + pause, together, refused },
+        );
     }
 }

@@ -181,7 +181,9 @@ impl<A: ClusterView> Pusher<A> {
             let address = listing.map(|listing| address(&self.channel, sku, listing.spec));
             address.is_some_and(|address| !self.client.takes_daily_quota(&address))
         };
-        !self.retries.rests(sku) && (!self.has_several_quotas() || is_left() || has_own_quota())
+        let target = || Some(state.data().allocation(&self.channel.name, sku)?.desired);
+        let rests = self.retries.rests(sku) && !self.retries.is_lowered(sku, target);
+        !rests && (!self.has_several_quotas() || is_left() || has_own_quota())
     }
 
     /// The pushes for which the daily quota has calls.

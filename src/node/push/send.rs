@@ -259,7 +259,7 @@ impl<A: ClusterView> Pusher<A> {
                     self.record_response(response.wait).await;
                     self.record_sent(&plain);
                     let skus = plain.iter().map(|row| row.place.sku.as_str());
-                    self.retries.record_response(skus.clone().zip(&response.value));
+                    self.retries.record_response(plain.iter().zip(&response.value));
                     for (sku, outcome) in skus.zip(&response.value) {
                         let reason = match outcome {
                             RowOutcome::Held(reason) | RowOutcome::Unclear(reason) => {
