@@ -256,6 +256,9 @@ impl Engine {
         let mut stored_order = self.open_order(work, &order_id, version, &named)?;
         let (is_before, mut full) = (stored_order.is_before(version), false);
         let context = OrderContext::new(cause);
+        let channel = self.data.channels.get(cause.channel);
+        let states_restocks =
+            channel.is_some_and(|channel| channel.definition.capabilities().states_restocks);
         for reported in lines {
             let renamed = with_distinct_id(&stored_order, reported);
             let removal = renamed.as_ref().unwrap_or(reported);
@@ -294,6 +297,11 @@ impl Engine {
                 } else if let Some(at) = self.location_at(work, cause.channel, &reported.id) {
                     let places = stored_order.places.entry(removal.line.clone()).or_default();
                     places.removed_at.entry(removal.id.clone()).or_insert(at);
+                }
+                if states_restocks
+                    && matches!(removal.removal, Removal::Cancelled | Removal::Returned)
+                {
+                    self.record_restocked(cause.channel, line, stored_order.complete_version);
                 }
             } else {
                 full = true;

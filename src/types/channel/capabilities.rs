@@ -20,6 +20,8 @@ pub struct Capabilities {
     pub holds_unpaid: bool,
     /// It compares and sets a quantity in one step.
     pub sets_atomically: bool,
+    /// Its refunds say whether it has put their units back on sale.
+    pub states_restocks: bool,
     /// It can add a difference to a quantity, and responds with the result.
     pub adds_differences: bool,
     /// A quantity below 0 is read as 0.
@@ -37,8 +39,7 @@ pub struct Capabilities {
 }
 
 impl Capabilities {
-    /// The capabilities of a kind. Logs replay through this table, so a change of it is a change of a rule. A kind
-    /// without a row has none, because a log may name any kind.
+    /// The capabilities of a kind. A kind without a row has none, because a log may name any kind.
     #[must_use]
     #[inline]
     pub fn of(kind: &str) -> Self {
@@ -57,7 +58,7 @@ impl Capabilities {
             // Odoo has one database too. But another channel may report its shipments minutes later, and its quantity
             // must not be set back meanwhile.
             "odoo" => Self { shows_on_hand: true, ..none },
-            "shopify" => Self { sets_atomically: true, ..none },
+            "shopify" => Self { sets_atomically: true, states_restocks: true, ..none },
             "walmart" => Self {
                 resells_shipped: true,
                 omits_shipment_times: true,

@@ -53,6 +53,8 @@ struct Question {
     listing: ListingId,
     number: u64,
     units: i64,
+    /// True for a surplus that is only listed while its restock may be on its way.
+    is_pending: bool,
     shop: usize,
     offer: String,
 }
@@ -65,13 +67,20 @@ pub(super) async fn work(sim: Sim) {
         sim.with(|world| {
             let troubles = world.fronts().troubles;
             note_recorded(world);
-            for question in questions(world).iter().filter(|open| !seen.contains(&open.listing)) {
+            for question in questions(world)
+                .iter()
+                .filter(|open| !open.is_pending && !seen.contains(&open.listing))
+            {
                 note_question(world, question);
             }
             if !troubles.has(Trouble::Faults) || troubles.has(Trouble::Edits) {
                 answer(world);
             }
-            seen = questions(world).into_iter().map(|open| open.listing).collect();
+            seen = questions(world)
+                .into_iter()
+                .filter(|open| !open.is_pending)
+                .map(|open| open.listing)
+                .collect();
             if !troubles.has(Trouble::Edits) {
                 return;
             }
@@ -148,6 +157,7 @@ fn questions(world: &World) -> Vec<Question> {
             listing: id.clone(),
             number: drift.number,
             units: drift.units,
+            is_pending: drift.edit.units == 0,
             shop,
             offer,
         })
