@@ -30,6 +30,8 @@ const COUNTER_ONE_IN: usize = 4;
 const LISTED_AFTER_MS: i64 = 2_000;
 /// How long readings lack a setting, where they lag.
 const READING_LAG_MS: u64 = 60_000;
+/// The longest lag of the service's readings. They carry no time, so no hub can tell an old one from a new one sooner.
+const READING_LAG_MS_MAX: u64 = 180_000;
 /// The largest raise that eBay takes from a seller at the selling limit.
 const RAISE_MAX: i64 = 3;
 
@@ -94,7 +96,17 @@ pub(super) struct Storefront {
 /// A setting that readings show only after a while.
 struct LaggedSetting {
     at: u64,
+    before: i64,
     quantity: i64,
+    /// True once the pusher has had a reading that can only be newer.
+    is_proven: bool,
+}
+
+impl LaggedSetting {
+    /// Returns true if the offer may have had this quantity around the setting, with the sales before and after it.
+    fn spans(&self, quantity: i64) -> bool {
+        (self.before.min(self.quantity)..=self.before.max(self.quantity)).contains(&quantity)
+    }
 }
 
 impl Storefront {
@@ -130,16 +142,31 @@ impl Storefront {
         }
     }
 
-    /// Notes a setting that is about to be applied. Returns the units that it takes off sale as far as a hub can know, if
-    /// only a lagging reading confirms it.
-    fn note_lowering(&mut self, offer: &str, quantity: i64, now: u64) -> Option<i64> {
+    /// Notes a setting that is about to be applied. Returns the units that it takes off sale as far as a hub can know,
+    /// and the time until a reading can prove that. `None` if the hub needs no such proof.
+    fn note_lowering(&mut self, offer: &str, quantity: i64, now: u64) -> Option<(i64, u64)> {
         let before = self.shows(offer)?;
         let recent = self.unconfirmed.as_mut()?.entry(offer.into()).or_default();
-        recent.retain(|old| now < old.at + self.lag_ms);
-        // A setting that no reading can show yet may still be applied over the sales since.
-        let units = recent.iter().map(|old| old.quantity).fold(before, i64::max) - quantity;
-        recent.push(LaggedSetting { at: now, quantity });
-        (units > 0).then_some(units)
+        recent.retain(|old| now < old.at + READING_LAG_MS_MAX);
+        // A setting that no reading has proven may still be applied over the sales since.
+        let unproven = recent.iter().rev().take_while(|old| !old.is_proven);
+        let units = unproven.map(|old| old.quantity).fold(before, i64::max) - quantity;
+        // A reading of a quantity that the offer had before may be an old one.
+        let is_ambiguous = recent.iter().any(|old| old.spans(quantity));
+        recent.push(LaggedSetting { at: now, before, quantity, is_proven: false });
+        (units > 0)
+            .then_some((units, if is_ambiguous { READING_LAG_MS_MAX } else { READING_LAG_MS }))
+    }
+
+    /// Notes that a reading proves the newest setting, unless it is early or the offer had its quantity before.
+    fn note_reading(&mut self, offer: &str, read: i64, now: u64) {
+        let Some(recent) = self.unconfirmed.as_mut().and_then(|all| all.get_mut(offer)) else {
+            return;
+        };
+        let is_ambiguous = recent.iter().any(|old| old.before == read);
+        if let Some(last) = recent.last_mut() {
+            last.is_proven |= !is_ambiguous && last.at + READING_LAG_MS <= now;
+        }
     }
 
     /// The time that its clock shows.
@@ -361,6 +388,7 @@ impl Storefronts {
             self.judge_offer(now, shop, offer, |channel| StockEvent::Noticed { channel });
         }
         let storefront = self.shop(shop);
+        storefront.note_reading(offer, read, now);
         if storefront.kind.shop == ShopKind::Ebay {
             let item = storefront.book.item_of(offer).ok()?;
             storefront.sold.insert(offer.into(), storefront.book.units_sold(item));
@@ -399,8 +427,7 @@ impl Storefronts {
 
     /// A client of the API sets a quantity.
     pub(super) fn set(&mut self, now: u64, shop: usize, offer: &str, quantity: i64) {
-        if let Some(units) = self.shop(shop).note_lowering(offer, quantity, now) {
-            let for_ms = self.shop(shop).lag_ms;
+        if let Some((units, for_ms)) = self.shop(shop).note_lowering(offer, quantity, now) {
             let event = |channel| StockEvent::Unconfirmed { channel, units, for_ms };
             self.judge_offer(now, shop, offer, event);
         }
@@ -509,16 +536,18 @@ impl World {
 mod tests {
     use super::*;
 
-    // Amazon gets 5 units and sells out. Until a reading can show the raise, it may still be applied over those sales.
+    // Amazon gets 5 units and sells out. A reading of 0 may be from before the raise, so a node rightly holds those units back,
+    // and the judge must not blame the raises that wait for them.
     #[test]
-    fn a_raise_is_in_doubt_only_while_readings_lack_it() {
-        for (after, excused) in [(READING_LAG_MS - 1, Some(5)), (READING_LAG_MS, None)] {
+    fn only_a_distinct_reading_proves_a_raise() {
+        for (read, excused) in [(0, Some((5, READING_LAG_MS_MAX))), (2, None)] {
             let amazon = KINDS.iter().find(|kind| kind.shop == ShopKind::Amazon).unwrap();
             let opening = [(JudgedItem::new("MUG", crate::LOCATION), 5)];
             let mut shop = Storefront::new(amazon, &opening, Troubles::parse("lag").unwrap());
             let offer = shop.offers[0].clone();
             assert_eq!(shop.note_lowering(&offer, 5, 0), None);
-            assert_eq!(shop.note_lowering(&offer, 0, after), excused);
+            shop.note_reading(&offer, read, READING_LAG_MS);
+            assert_eq!(shop.note_lowering(&offer, 0, READING_LAG_MS + 1), excused);
         }
     }
 }
