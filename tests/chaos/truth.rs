@@ -16,7 +16,7 @@ const LOW_SHARE_PPM: u64 = 250_000;
 const LOOK: Duration = Duration::from_millis(200);
 
 /// The most sold units that may be oversold. A shop can sell a unit between a reading and the push that follows. And
-/// an order that arrives late after a lost answer looks like the effect of the push (docs/use/offers.md). With `shared`
+/// an order that arrives late after a lost answer looks like the effect of the push (docs/use/allocation.md). With `shared`
 /// stock, the same faults sell three units in four twice.
 const OVERSOLD_PPM: i64 = 10_000;
 

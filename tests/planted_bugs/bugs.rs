@@ -231,7 +231,7 @@ pub(crate) static BUGS: &[Bug] = &[
         caught_by: state("warehouses::shops_never_show_more_than_can_be_shipped"),
     },
     Bug {
-        breaks: "missing units that no order explains are on sale again",
+        breaks: "missing units that no order explains become a question",
         file: "src/stored/listing/discrepancy/evidence.rs",
         right: "found.since <= through || is_counted",
         wrong: "found.since > through || is_counted",
@@ -261,14 +261,14 @@ pub(crate) static BUGS: &[Bug] = &[
     Bug {
         breaks: "an order explains missing units, and is not taken off beside them",
         file: "src/stored/listing/range/reading.rs",
-        right: "self.discrepancy.unexplained_mut().explain_since(read_since, placed, units)",
+        right: "self.discrepancy.unexplained_mut().explain_since(since, units)",
         wrong: "units",
         caught_by: state("scripts::readings::a_lost_webhook"),
     },
     Bug {
         breaks: "a listing is read after each order that its channel reports",
         file: "src/stored/listing/range/reading.rs",
-        right: "self.range.must_read |= rest != 0 || is_late && units < 0;",
+        right: "self.range.must_read |= rest != 0;",
         wrong: "",
         caught_by: state("scripts::orders::cancellations"),
     },
@@ -492,10 +492,17 @@ pub(crate) static BUGS: &[Bug] = &[
         caught_by: state("scripts::allocation::a_restock_during_a_raise"),
     },
     Bug {
+        breaks: "a decrease stays off sale until it is answered",
+        file: "src/stored/sync/drift.rs",
+        right: "withheld: (kept - units).max(0),",
+        wrong: "withheld: (kept - units - 2).max(0),",
+        caught_by: state("edits::questions::every_decrease_stays_off_sale_by_default"),
+    },
+    Bug {
         breaks: "an overwritten sale is no part of an edit",
-        file: "src/stored/listing/discrepancy/edit.rs",
-        right: "units < 0 && self.was_crossed(occurred, now)",
-        wrong: "false",
+        file: "src/stored/listing/discrepancy/note.rs",
+        right: "note.earlier_sales -= hidden;",
+        wrong: "let hidden = unseen.max(hidden);",
         caught_by: state("edits::overwritten_sales_do_not_enlarge_an_edit"),
     },
 ];

@@ -8,9 +8,7 @@ use crate::channel::Channel;
 use crate::channel::connections::Stage;
 use crate::ledger::MovementKind;
 use crate::limits::{BACKLOG_LEVELS_MAX, LATE_MS};
-use crate::listing::CountNote;
 use crate::machine::{Engine, Work};
-use crate::order::Order;
 use crate::stock::booking::NewMovement;
 use crate::{Amount, Data, Millis};
 
@@ -41,7 +39,7 @@ impl Data {
             .sum()
     }
 
-    /// The least [`Order::since`] of an order that is first seen with this version. While a shop is being connected, no
+    /// The least [`Order::since`](crate::order::Order::since) of an order that is first seen with this version. While a shop is being connected, no
     /// allowance is made for its clock: the opening count follows.
     pub(crate) fn history_ends(&self, channel: &str, version: Millis) -> Millis {
         let since = self.connecting_since(channel).filter(|_| !self.shows_on_hand(channel));
@@ -69,6 +67,9 @@ impl Engine {
         if !core::mem::take(&mut connection.backlog).is_empty() {
             self.walk(work);
         }
+        if let Some(channel) = self.data.channel_mut(channel).filter(|_| change.is_some()) {
+            channel.counted_at = opened;
+        }
     }
 
     /// Keeps the units of a connecting shop's earlier orders on sale. The ledger's count may lack them already.
@@ -93,46 +94,6 @@ impl Engine {
 
             if units > 0 && has_stock && connection.backlog.len() < BACKLOG_LEVELS_MAX {
                 connection.backlog.insert(level, units);
-            }
-        }
-    }
-
-    /// Notes a new order that was too old for the first poll. The shop's opening count lacks its units, unless the next
-    /// reading finds that the shop took them only now.
-    pub(crate) fn record_old_order(&mut self, channel: &str, order: &Order) {
-        let change = self
-            .data
-            .connections
-            .by_channel
-            .get(channel)
-            .and_then(|connection| connection.opening_change);
-        let is_old = |_: &u64| {
-            self.data.channels.get(channel).is_some_and(|channel| channel.is_before(order.placed))
-        };
-        let Some(change) = change.filter(is_old) else { return };
-        if !order.same_sale.is_empty() {
-            return;
-        }
-        for line in order.lines.values().filter(|line| line.quantity > 0) {
-            let Some(sku) = &line.sku else { continue };
-            for id in self.meant(channel, sku, &line.location, line.listing.as_deref()) {
-                let Some(listing) = self.data.listing_at(&id) else { continue };
-                let location = self.data.sources_at(&id, &listing).first();
-                let count = location.and_then(|at| self.data.standing_count(sku, at));
-                let existing =
-                    if let Some(CountNote::OldOrders(n)) = listing.discrepancy.count_note() {
-                        n
-                    } else {
-                        0
-                    };
-                if count.is_some_and(|count| count.index == change) {
-                    self.change_listing(&id, |listing| {
-                        listing
-                            .discrepancy
-                            .set_count_note(Some(CountNote::OldOrders(existing + line.quantity)));
-                        listing.range.require_reading();
-                    });
-                }
             }
         }
     }

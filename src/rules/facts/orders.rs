@@ -134,10 +134,6 @@ impl Engine {
             known.was_so_before(version, whole, lines);
             known.apply_totals_before(lines);
         }
-        if is_new {
-            // If the order is older than the shop's connection, the opening count may lack its units.
-            self.record_old_order(cause.channel, &known);
-        }
         let mut changed: BTreeSet<String> = lines.iter().map(|line| line.id.to_string()).collect();
         if whole && (is_before || version > known.complete_version) || known.erp.is_some() {
             // Lines that the image does not name were taken out.

@@ -378,9 +378,6 @@ impl Engine {
         let shows_on_hand = channel_state.definition.shows_on_hand();
         let is_placed = movement.kind == MovementKind::Sale;
         let at = movement.ordered_at.filter(|_| is_placed).or(movement.occurred);
-        // A shop that holds unpaid units takes them off sale at the payment.
-        let holds_unpaid = channel_state.definition.capabilities().holds_unpaid;
-        let deducted_at = if holds_unpaid { movement.occurred } else { at };
         let moved = self.moved_by(channel, movement);
         let paced =
             if movement.kind == MovementKind::Sale { paced(movement, &moved) } else { None };
@@ -405,7 +402,7 @@ impl Engine {
                 }
             });
             if let Some(rest) = rest.flatten() {
-                self.record_explained(id, units, rest, deducted_at);
+                self.record_explained(id, units, rest, at);
             }
         }
     }

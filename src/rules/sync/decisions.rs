@@ -224,10 +224,12 @@ impl Engine {
         }
     }
 
-    /// Puts back `sold` units that the last count of a listing had deducted before their order did.
+    /// Takes back the units of an order that the last count of a listing already had: `sold` ones, or below zero restocked ones.
     pub(super) fn correct_count(&mut self, work: &mut Work, id: &ListingId, sold: i64) {
         let listing = self.data.listing_at(id).unwrap_or_default();
-        let Some(Counted { change, found_at, .. }) = listing.discrepancy.counted else { return };
+        let Some(Counted { change, found_at, .. }) = self.data.last_count(id, &listing) else {
+            return;
+        };
         let location = self.data.sources_at(id, &listing).first().cloned();
         let is_undone =
             self.data.changes.by_id().get(&change).is_some_and(|own| own.undo.is_some());
@@ -266,6 +268,13 @@ impl Engine {
         for (id, edit) in own.collect::<Vec<_>>() {
             self.data.drifts_mut().answered.remove(&id);
             let newer = self.data.settled_edit(&id);
+            // Released units were missing on top of an older question.
+            let edit = if newer.withheld > 0 && newer.found_at < edit.found_at {
+                let (units, withheld) = (newer.units + edit.units, newer.withheld + edit.withheld);
+                Edit { units, withheld, shown: None, ..newer }
+            } else {
+                edit
+            };
             let is_replaced = newer.units != 0 && newer.withheld >= edit.withheld
                 || self.data.is_counted_since(&id, edit.found_at.map(|at| at + 1), None);
             if self.data.listing_at(&id).is_some() && !is_replaced {

@@ -62,9 +62,14 @@ impl Data {
         edit.off_sale(held) - held
     }
 
-    /// Converts the questions of earlier formats.
+    /// Converts the questions and opening counts of earlier formats.
     pub fn upgrade_questions(&mut self) {
         self.drifts.upgrade();
+        for (name, connection) in &self.connections.by_channel {
+            if let Some(channel) = self.channels.get_mut(name) {
+                channel.counted_at = connection.opened;
+            }
+        }
     }
 
     /// The units by which only this listing differs from the ledger until its question is answered.
@@ -222,7 +227,10 @@ impl Data {
             let edit = self.settled_edit(&other);
             let held = self.held_before(&other, edit);
             let own = edit.adjustment(held);
-            if other == *id || edit.found_at <= answered.found_at || own == adjustment {
+            if other != *id && !accept && answered.withheld == 0 && edit.withheld > 0 {
+                // The rejection of a surplus says nothing about missing units.
+                return (other, edit);
+            } else if other == *id || edit.found_at <= answered.found_at || own == adjustment {
                 return (other, Edit::default());
             }
             let units = own - change - edit.offset;

@@ -10,7 +10,7 @@ use super::polls::lists_within_ms;
 use crate::channel::Channel;
 use crate::ledger::MovementKind;
 use crate::limits::{CLOCK_AHEAD_MS, CLOCKS_APART_MS, COUNTED_KEEP_MS, LISTED_WITHIN_MS};
-use crate::listing::{Listing, ListingId, ListingKey, Unexplained};
+use crate::listing::{Counted, Listing, ListingId, ListingKey, Unexplained};
 use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
@@ -23,9 +23,22 @@ pub(crate) enum DeferredEdit {
     Surplus(ListingId),
     /// A movement explains these units of a listing's question.
     Explained(ListingId, i64),
+    /// The last count of a listing already had these restocked units.
+    Restocked(ListingId, i64),
 }
 
 impl Data {
+    /// The last quantity of a listing that became a count: recently by an answer or as a first count, or as the opening count.
+    pub(super) fn last_count(&self, id: &ListingId, listing: &Listing) -> Option<Counted> {
+        if let Some(count) = listing.discrepancy.counted {
+            return (self.now < count.found_at + COUNTED_KEEP_MS).then_some(count);
+        }
+        let connection = self.connections.by_channel.get(id.channel())?;
+        let count = self.standing_count(&id.sku, self.sources_at(id, listing).first()?)?;
+        let opening = Counted { change: count.index, shown: None, found_at: connection.opened };
+        (connection.opening_change == Some(count.index)).then_some(opening)
+    }
+
     /// Returns true if a person has counted all stock of a listing since a time. `counted` is a level that is being counted.
     pub(super) fn is_counted_since(
         &self,
@@ -126,7 +139,7 @@ impl Engine {
         at: Option<Millis>,
     ) {
         let Some(channel) = self.data.channels.get(id.channel()) else { return };
-        let (now, is_shop) = (self.data.now, !channel.definition.shows_on_hand());
+        let is_shop = !channel.definition.shows_on_hand();
         // That is well within the wait for orders, so a sale after the wait is not older than the reading.
         let apart = late_by(channel).map_or(CLOCKS_APART_MS, |wait| wait / 2);
         let drift = self.data.drifts.by_listing.get(id);
@@ -138,22 +151,28 @@ impl Engine {
             self.deferred_edits.push(DeferredEdit::Explained(id.clone(), asked));
         }
         let precedes = |found_at: Millis| at.is_some_and(|at| at <= found_at + CLOCK_AHEAD_MS);
-        let precedes_surplus = edit.units > 0 && found_at.is_some_and(precedes);
-        let is_late = precedes_surplus || precedes(channel.counted_at);
-        if !is_shop || units == rest && asked == 0 && !is_late {
+        let is_asked = edit.units != 0 && found_at.is_some_and(precedes);
+        let count = precedes(channel.counted_at)
+            .then(|| self.data.last_count(id, &self.data.listing_at(id)?));
+        let is_counted = !is_asked && count.flatten().is_some_and(|count| precedes(count.found_at));
+        if !is_shop || units == rest && asked == 0 && !is_asked && !is_counted {
             return;
         }
+        let (sold, restocked) = ((asked - rest).max(0), (rest - asked).max(0));
         self.change_listing(id, |listing| {
             // The order may be later than the reading. Then the next one finds its units again.
             listing.range.require_reading();
-            listing.close_units(asked);
-            let counted_at = listing.discrepancy.counted.map(|count| count.found_at);
-            if precedes_surplus
-                || counted_at.is_some_and(|at| precedes(at) && now < at + COUNTED_KEEP_MS)
-            {
-                listing.discrepancy.earlier_sales += (asked - rest).max(0);
+            listing.close_units(asked + if is_counted { restocked } else { 0 });
+            if is_counted || is_asked && edit.units > 0 {
+                listing.discrepancy.earlier_sales += sold;
+            }
+            if is_asked && restocked > 0 && edit.units < 0 {
+                listing.range.confirm_restock();
             }
         });
+        if is_counted && restocked > 0 {
+            self.deferred_edits.push(DeferredEdit::Restocked(id.clone(), restocked));
+        }
         self.withdraw_writer(id.channel());
     }
 
@@ -223,6 +242,7 @@ impl Engine {
         for deferred in core::mem::take(&mut self.deferred_edits) {
             match deferred {
                 DeferredEdit::Surplus(id) => self.put_edit(work, &id, self.data.settled_edit(&id)),
+                DeferredEdit::Restocked(id, units) => self.correct_count(work, &id, -units),
                 DeferredEdit::Explained(id, units) => {
                     let mut edit = self.data.settled_edit(&id);
                     edit.explain(units);

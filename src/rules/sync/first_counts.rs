@@ -160,14 +160,7 @@ impl Engine {
             Some((new, old)) if !is_pushed => (new - old).max(0),
             _ => 0,
         };
-        if let Some(CountNote::OldOrders(units)) = listing.discrepancy.count_note() {
-            let rest = (units - early).min(listing.range.open().sold);
-            let note = (rest > 0).then_some(CountNote::OldOrders(rest));
-            self.change_listing(id, |listing| listing.discrepancy.set_count_note(note));
-            let location = self.data.sources_at(id, &listing).first().cloned();
-            let reason = "the opening count lacked the units of an old order";
-            self.adjust_by_shop(work, id, &location.unwrap_or_default(), early.min(units), reason);
-        } else if listing.discrepancy.is_uncounted() {
+        if listing.discrepancy.is_uncounted() {
             // The first difference assumed that the shop had deducted the open sales.
             let twice = if before.range.shown().is_none() { listing.range.open().sold } else { 0 };
             self.change_listing(id, |listing| {

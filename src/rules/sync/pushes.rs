@@ -257,9 +257,13 @@ impl Engine {
             // The channel showed an unexpected quantity just before the write: apply that reading, then the push.
             (Settled::Followed { read, quantity }, Some(push)) => {
                 self.change_listing(&listing_id, |listing| {
+                    let debt = quantity.clamp(-limits::LEVEL_MAX, 0).abs();
                     let [from, quantity] = [read, quantity].map(|n| n.clamp(0, limits::LEVEL_MAX));
                     listing.observe_before_write(read, intent, terms, stamp);
-                    confirm(listing, InFlight { quantity, from, ..push })
+                    let push = confirm(listing, InFlight { quantity, from, ..push });
+                    // A difference that lands after a sale can end below 0, which a reading may show.
+                    listing.record_absorbed(debt, stamp.now);
+                    push
                 })
             }
             // The open units stay open, and the forced push expects them.

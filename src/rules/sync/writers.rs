@@ -4,8 +4,10 @@
 //! program is *evident* once a poll has found no orders for many listings at 0, each far below its stock. Then no shop is
 //! lowered or raised for these units. Any other fall may be a flash sale, and lowers all shops.
 
+use alloc::vec::Vec;
+
 use crate::Millis;
-use crate::limits::{ASKED_AFTER_MS, FALLS_TOGETHER_MIN};
+use crate::limits::{ASKED_AFTER_MS, FALLS_TOGETHER_MIN, LISTED_WITHIN_MS};
 use crate::listing::{Listing, ListingId, UNKNOWN_UNITS_MAX};
 use crate::machine::{Engine, Work};
 
@@ -45,16 +47,21 @@ impl Engine {
         waiting: &[ListingId],
         began: Millis,
     ) {
-        let is_evidence = |listing: &Listing| {
-            let since = listing.discrepancy.unexplained().missing_since();
-            listing.range.shown() == Some(0)
-                && listing.missing() > UNKNOWN_UNITS_MAX
-                && since.is_some_and(|since| since + ASKED_AFTER_MS <= began)
+        let is_emptied = |listing: &Listing| {
+            listing.range.shown() == Some(0) && listing.missing() > UNKNOWN_UNITS_MAX
         };
-        let listings = waiting.iter().filter_map(|id| self.data.listing_at(id));
-        if self.data.shows_on_hand(channel)
-            || listings.filter(is_evidence).count() < FALLS_TOGETHER_MIN
-        {
+        let Some(state) = self.data.channels.get(channel).filter(|state| state.sells()) else {
+            return;
+        };
+        let listings = waiting.iter().filter_map(|id| self.data.listing_at(id)).filter(is_emptied);
+        let ages: Vec<Millis> = listings
+            .filter_map(|listing| listing.discrepancy.unexplained().missing_since())
+            .map(|since| began.saturating_sub(since))
+            .filter(|age| *age >= ASKED_AFTER_MS)
+            .collect();
+        // Where orders are listed late, a flash sale looks the same for minutes.
+        let age_min = if state.definition.capabilities().lists_late { LISTED_WITHIN_MS } else { 0 };
+        if ages.len() < FALLS_TOGETHER_MIN || ages.iter().all(|age| *age < age_min) {
             return;
         }
         if let Some(channel) = self.data.channel_mut(channel) {
@@ -63,8 +70,7 @@ impl Engine {
         }
         for id in waiting {
             let blame = |listing: &mut Listing| {
-                listing.range.shown() == Some(0)
-                    && listing.discrepancy.unexplained_mut().blame_writer()
+                is_emptied(listing) && listing.discrepancy.unexplained_mut().blame_writer()
             };
             if self.change_listing(id, blame) == Some(true) {
                 work.touch(&id.sku, None);

@@ -22,6 +22,7 @@ use state::sync::edits::EditMode;
 use crate::common::{self, Node, START, image, request};
 
 const STEP_MS: Millis = 100;
+const POLL_MS: Millis = 5 * SECOND_MS;
 const STOCK: i64 = 900;
 
 /// A call to the shop, by what it does next.
@@ -59,6 +60,9 @@ struct BusyShop {
     orders: Vec<(usize, Millis)>,
     webhooks: Vec<(Millis, Fact)>,
     unpolled: Vec<Fact>,
+    /// The times and units of the orders that no program can tell from an edit: those that a push has overwritten, and
+    /// restocks that the shop does not confirm.
+    untraceable: Vec<(Millis, i64)>,
 }
 
 impl BusyShop {
@@ -74,11 +78,11 @@ impl BusyShop {
         node.apply(common::map("MUG", &["a"]));
         node.now += DAY_MS;
         let dice = TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]);
-        let (call, orders, webhooks, unpolled) = Default::default();
+        let (call, orders, webhooks, unpolled, untraceable) = Default::default();
         // Shopify compares, but its client repeats a rejected write at once.
         let mut shop = MemoryShop::new(false);
         shop.set("MUG", STOCK);
-        Self { node, dice, kind, shop, shelf: STOCK, call, orders, webhooks, unpolled }
+        Self { node, dice, kind, shop, shelf: STOCK, call, orders, webhooks, unpolled, untraceable }
     }
 
     fn send_webhook(&mut self, fact: Fact) {
@@ -97,6 +101,9 @@ impl BusyShop {
             let placed = traits.as_ref().map_or(0, |traits| traits.placed);
             *traits =
                 OrderTraits { is_restocked: units < 0, placed, ..OrderTraits::default() }.boxed();
+        }
+        if units < 0 && self.kind == "amazon" {
+            self.untraceable.push((self.node.now, -units));
         }
         self.unpolled.push(fact.clone());
         self.send_webhook(fact);
@@ -124,7 +131,8 @@ impl BusyShop {
         }
     }
 
-    fn edit(&mut self, report: Option<Report>) {
+    /// Returns the size of the edit.
+    fn edit(&mut self, report: Option<Report>) -> i64 {
         let is_delivery = self.dice.random_range(0..2) == 0;
         let units = self.dice.random_range(if is_delivery { 12..50 } else { -4..0 });
         self.shop.add("MUG", units);
@@ -143,6 +151,7 @@ impl BusyShop {
             self.send_webhook(write);
         }
         self.send_webhook(Fact::Shown { listing, sku: None, location: None, quantity, version });
+        units
     }
 
     /// Does the next step of a call, or begins one.
@@ -171,6 +180,9 @@ impl BusyShop {
     }
 
     fn write(&mut self, read: i64, step: &PushStep) -> Call {
+        if self.kind == "amazon" && *step != PushStep::Observe {
+            self.untraceable.push((self.node.now, (read - self.shop.shows("MUG")).abs()));
+        }
         let (revision, result) = self.shop.carry_out("MUG", step, read);
         Call::Settle { revision, result }
     }
@@ -182,7 +194,7 @@ impl BusyShop {
         for (_, fact) in self.webhooks.extract_if(.., |(at, _)| *at <= now).collect::<Vec<_>>() {
             self.node.deliver("a", vec![fact]);
         }
-        if now % (5 * SECOND_MS) < step_ms {
+        if now % POLL_MS < step_ms {
             let mut facts = std::mem::take(&mut self.unpolled);
             facts.push(Fact::Looked { began: now });
             self.node.deliver("a", facts);
@@ -202,6 +214,8 @@ impl BusyShop {
 enum Miss {
     /// The quantity is wrong, and nobody is asked for a count.
     SilentError,
+    /// Untraceable orders hid a whole decrease. That needs a service without a safe write.
+    Unknowable,
     /// The quantity is wrong, and a count is requested.
     ReportedError,
     /// A count is requested, although the quantity is right.
@@ -223,6 +237,7 @@ fn play(
         // The first reading has nothing to compare with, so no order may cross it.
         (0..20).for_each(|_| run.step(STEP_MS));
         let mut edit_at = edits.map(|_| run.node.now + 10 * SECOND_MS);
+        let mut edited = (0, 0);
         for _ in 0..MINUTE_MS / STEP_MS {
             run.step(STEP_MS);
             run.trade(pace);
@@ -230,7 +245,7 @@ fn play(
             let is_unknowable =
                 kind == "amazon" && matches!(run.call, Some((Call::Write { .. }, ..)));
             if edit_at.take_if(|at| *at <= run.node.now && !is_unknowable).is_some() {
-                run.edit(edits);
+                edited = (run.node.now, run.edit(edits));
             }
         }
         run.rest();
@@ -243,7 +258,12 @@ fn play(
         run.node.check().unwrap();
         let data = run.node.state.data();
         let is_wrong = [data.available("MUG", "main"), run.shop.shows("MUG")] != [run.shelf; 2];
+        // The orders of one poll are compared together.
+        let near = run.untraceable.iter().filter(|(at, _)| at.abs_diff(edited.0) <= POLL_MS);
+        let hidden: i64 = near.map(|(_, units)| units).sum();
+        let is_hidden = (-hidden..0).contains(&edited.1);
         let error = match (is_wrong, data.needs_count(&data.level("MUG", "main").unwrap())) {
+            (true, false) if is_hidden => Some(Miss::Unknowable),
             (true, false) => Some(Miss::SilentError),
             (true, true) => Some(Miss::ReportedError),
             (false, true) => Some(Miss::NeedlessCount),
@@ -263,12 +283,14 @@ const RUSH: Pace = Pace { sales: 50, cancellations: 5 };
 /// Plays 200 edits at each pace.
 #[expect(clippy::print_stdout, reason = "the manual quotes how often the merchant is asked")]
 fn assert_never_silently_wrong(kind: &'static str) {
+    let mut silent = Vec::new();
     for pace in [SALES_ONLY, BUSY, RUSH] {
         let misses = play(kind, pace, Some(Report::Quantity), 0..200);
         let counts: Vec<_> = misses.iter().map(|(miss, seeds)| (miss, seeds.len())).collect();
         println!("edits at {kind}, {pace:?}: {counts:?} of 200");
-        assert_eq!(misses.get(&Miss::SilentError), None, "{kind}, {pace:?}");
+        silent.extend(misses.get(&Miss::SilentError).map(|seeds| (pace, seeds.clone())));
     }
+    assert!(silent.is_empty(), "{kind}: {silent:?}");
 }
 
 // A request for a count without any edit would teach the merchant to ignore them.

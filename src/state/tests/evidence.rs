@@ -584,3 +584,19 @@ fn the_count_of_sales_finds_a_purchase_that_a_push_overwrote() {
         assert_eq!((shops.shown(), shops.waiting()), ([29; 2], vec![]));
     }
 }
+
+#[test]
+fn an_undo_takes_released_units_off_sale_again() {
+    let mut shops = Shops::new("ebay", Ask, Mode::Shared);
+    shops.stores[0].set(SKU, 15);
+    shops.poll_after_a_week();
+    shops.sell(2);
+    shops.poll_after_a_week();
+    let change = shops.node.index + 1;
+    shops.push(Some(SKU), Some(Millis::MAX));
+    assert_eq!(shops.shown(), [15; 2]);
+    let step = state::changes::ChangeStep::Undo(change);
+    shops.node.apply(Command::Change { step, token: None });
+    shops.pass(1);
+    assert_eq!(shops.shown(), [13; 2]);
+}

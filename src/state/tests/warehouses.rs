@@ -146,7 +146,7 @@ impl World {
                 let Some((sku, units)) = self.webhooks[shop].pop_front() else { return };
                 self.deliveries += 1;
                 let id = self.deliveries.to_string();
-                let order = image(&id, START + self.deliveries, &[("1", Some(SKUS[sku]), units)]);
+                let order = image(&id, START, &[("1", Some(SKUS[sku]), units)]);
                 let deliveries = vec![delivery(&id, SHOPS[shop], START, vec![order])];
                 self.node.apply(Command::Segment(segment(1, self.deliveries, deliveries)));
             }

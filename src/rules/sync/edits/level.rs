@@ -101,7 +101,7 @@ impl Data {
         } else if let Some(change) = self.safety_stock_change(id, listing, units) {
             // Units that were oversold before the reading are not deducted again.
             let debt = if units > 0 { (expected.min(0) - free).max(0) } else { 0 };
-            found.note.offset = change + debt - moved;
+            found.note.offset += change + debt - moved;
         }
     }
 

@@ -299,3 +299,50 @@ fn the_audit_verifies_no_surplus_that_a_shop_keeps() {
     let target = shops.node.state.data().audit_target("a", "P-0", &mut Exposures::default());
     assert_eq!(target.unwrap().excess(30), 21);
 }
+
+// The accepted number had the restocked units, and the cancellation added them again.
+#[test]
+fn a_count_includes_an_earlier_restock() {
+    for kind in ["amazon", "woocommerce"] {
+        let mut shops = Shops::of_kind(kind, Ask, 1, 10);
+        shops.sell(0, 4);
+        shops.wait();
+        let cancel = OrderChange::Cancel { restocks: true };
+        let cancelled = shops.stores[0].change(0, cancel, shops.node.now).unwrap();
+        shops.set(0, 10);
+        shops.sync();
+        shops.answer(0, true);
+        shops.deliver(0, vec![cancelled]);
+        shops.wait();
+        shops.assert(10, &[]);
+    }
+}
+
+#[test]
+fn rejecting_a_surplus_releases_no_other_shops_missing_units() {
+    let mut shops = Shops::new(Ask);
+    shops.edit(0, 0);
+    shops.edit(1, 20);
+    shops.answer(1, false);
+    assert_eq!((shops.shown(), shops.drifts()), ([0; 2], vec![(-10, None)]));
+}
+
+// The push of a sale elsewhere lands just after the last units have sold here.
+#[test]
+fn a_difference_that_ends_below_zero_is_no_edit() {
+    let mut shops = Shops::with(Ask, 1, 2);
+    shops.sell(1, 1);
+    shops.poll(1);
+    shops.during_push(|shops| shops.sell(0, 2));
+    shops.rest();
+    assert_eq!((shops.available(), shops.drifts()), (-1, vec![]));
+}
+
+// Amazon lists the orders of a flash sale only after minutes.
+#[test]
+fn an_early_poll_of_a_marketplace_proves_no_other_program() {
+    let mut shops = Shops::of_kind("amazon", Ask, 12, 10);
+    shops.each(|shops| shops.set(0, 0));
+    shops.rest();
+    shops.each(|shops| assert_eq!(shops.shown(), [0; 2]));
+}

@@ -19,8 +19,8 @@ pub enum CountNote {
         /// The units on hand.
         units: i64,
     },
-    /// Orders from before the connection have just taken these units. The opening count may lack them.
-    OldOrders(i64),
+    #[doc(hidden)]
+    Retired(i64),
 }
 
 impl Discrepancy {

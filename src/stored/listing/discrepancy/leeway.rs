@@ -204,7 +204,10 @@ impl Listing {
             if !has_leeway || self.author(found.since) == Some(WriteOrigin::Person) {
                 continue;
             }
-            found.units = self.discrepancy.leeway.offset(found.units);
+            // A skipped restock is far more common than one that lands on top of an edit.
+            if found.units <= UNKNOWN_UNITS_MAX {
+                found.units = self.discrepancy.leeway.offset(found.units);
+            }
             if (1..=self.missing().min(UNKNOWN_UNITS_MAX)).contains(&found.units) {
                 // Readings have split a sale and a restock in the wrong place.
                 self.record_absorbed(core::mem::take(&mut found.units), now);

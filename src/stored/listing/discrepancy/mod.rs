@@ -28,7 +28,7 @@ use core::mem::take;
 use crate::listing::discrepancy::evidence::Evidence;
 use crate::listing::{
     CountNote, Counted, Listing, ListingLeeway, ListingRecord, Overwrite, ReadingTerms, SoldCount,
-    Unexplained, Written,
+    UNKNOWN_UNITS_MAX, Unexplained, Written,
 };
 use crate::{Millis, limits};
 
@@ -169,7 +169,7 @@ impl Listing {
             let is_evaluated = terms.is_shop() && is_new && !self.discrepancy.uncounted;
             let is_written = is_evaluated
                 && (self.record_overwrite(quantity, terms, now)
-                    || terms.has_writer && quantity <= 0);
+                    || terms.has_writer && quantity <= 0 && -found > UNKNOWN_UNITS_MAX);
             self.move_test(found);
             // A few units are more likely a restock whose order is on its way, than the correction of an older edit.
             let is_restock =

@@ -181,11 +181,13 @@ impl Listing {
             // A first count is a level, so nothing hides a part of it.
             if found.units > 0 && !self.discrepancy.uncounted {
                 let hidden = unseen.clamp(0, note.earlier_sales);
-                if hidden > 0 && range.is_crossed() {
-                    note.overlap = Overlap::Inexact;
-                }
                 note.earlier_sales -= hidden;
-                found.units += hidden;
+                if hidden > 0 && range.is_crossed() {
+                    // They may be overwritten instead, so they end with the surplus if a restock explains that.
+                    (note.offset, note.overlap) = (note.offset + hidden, Overlap::Inexact);
+                } else {
+                    found.units += hidden;
+                }
                 unseen -= hidden;
             }
         }

@@ -22,8 +22,8 @@ pub(super) mod unseen;
 pub(super) mod unsure;
 
 use crate::listing::{
-    CommittedUnits, CountNote, LatePushRange, Listing, ListingRecord, LostDifference, OpenUnits,
-    Unanswered, UnseenSales, UnsureSales,
+    CommittedUnits, LatePushRange, Listing, ListingRecord, LostDifference, OpenUnits, Unanswered,
+    UnseenSales, UnsureSales,
 };
 use crate::{Millis, Stamp, limits};
 
@@ -283,14 +283,12 @@ impl Listing {
         if self.range.may_have_drafts() {
             return None;
         }
-        let lacks_count = self.discrepancy.is_uncounted()
-            || matches!(self.discrepancy.count_note(), Some(CountNote::OldOrders(_)));
         let is_uncertain =
             self.range.unanswered.is_some_and(|push| !push.is_read || push.has_feed())
                 || self.range.unsure.open() != 0;
         // An order that only explained missing units is checked by the push.
         let has_orders = !self.range.open.is_empty() || self.known_at() < self.range.busy_at;
-        if !has_orders || lacks_count || is_uncertain {
+        if !has_orders || self.discrepancy.is_uncounted() || is_uncertain {
             return None;
         }
         Some((self.range.shown? - self.range.open.sold + self.range.open.restocked).max(0))
