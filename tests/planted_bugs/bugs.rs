@@ -359,8 +359,8 @@ pub(crate) static BUGS: &[Bug] = &[
     Bug {
         breaks: "an accepted drift has its own time",
         file: "src/rules/sync/decisions.rs",
-        right: "Some(drift.since)",
-        wrong: "None",
+        right: "occurred: edit.found_at,",
+        wrong: "occurred: None,",
         caught_by: COUNTS,
     },
     Bug {

@@ -6,6 +6,7 @@ use state::command::{ApiRequest, CloseOrder, Fact};
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, MINUTE_MS};
 use state::listing::Class;
+use state::order::OrderTraits;
 use state::order::{CloseAs, LineImage};
 use state::skus::SkuMerge;
 use state::sync::edits::EditMode;
@@ -20,6 +21,8 @@ use crate::replica::cluster_view::ClusterView as _;
 struct Store {
     shop: Shop,
     log: FakeCluster,
+    /// The creation time of the only order.
+    placed: u64,
 }
 
 impl Store {
@@ -31,7 +34,7 @@ impl Store {
         let log = founded(&shop, &channel, &["MUG"]);
         log.adjust("MUG", 10 - 1_000);
         drop(push(&log, &channel, &CancellationToken::new()));
-        let store = Self { shop, log };
+        let store = Self { shop, placed: log.now(), log };
         store.reaches([10, 0, 0]).await;
         store
     }
@@ -63,7 +66,8 @@ impl Store {
         let sku = Some("MUG".into());
         let line = LineImage { id: "1".into(), sku, quantity, fulfilled, ..LineImage::default() };
         let (order, version, lines) = ("1".into(), self.log.now(), vec![line]);
-        self.log.deliver(Fact::Image { order, version, whole: true, lines, traits: None });
+        let traits = OrderTraits { placed: self.placed, ..OrderTraits::default() }.boxed();
+        self.log.deliver(Fact::Image { order, version, whole: true, lines, traits });
     }
 
     /// Waits until the listing rests with these units on sale, in drafts and missing.

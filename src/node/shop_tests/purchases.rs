@@ -38,9 +38,9 @@ async fn reaches(log: &FakeCluster, shop: &Shop, expected: [i64; 2]) {
     assert!(result.is_ok(), "{:?} instead of {expected:?}", found());
 }
 
-// Without the count of sales, the edit would keep its units off sale like the purchases.
+// Without the count of sales, the edit would pass for purchases, and nobody would be asked about it.
 #[tokio::test]
-async fn an_edit_is_overwritten_and_unpaid_purchases_wait() {
+async fn an_edit_is_asked_about_and_unpaid_purchases_wait() {
     for seller_hub in [BTreeSet::from([101]), BTreeSet::new()] {
         let needs_call = seller_hub.is_empty();
         let shop = open(ShopKind::Ebay, |options| {
@@ -51,8 +51,7 @@ async fn an_edit_is_overwritten_and_unpaid_purchases_wait() {
         let shop = Shop(shop.await);
         let rate = "rate = { per_second = 10000, burst = 10000 }";
         let mut channel = channel(&format!("{rate}\n{}", shop.config()));
-        (channel.location, channel.edits) =
-            ("main".into(), state::sync::edits::EditMode::Overwrite);
+        channel.location = "main".into();
         let log = founded(&shop, &channel, &["TEE"]);
         log.adjust("TEE", 20 - 1_000);
         let shutdown = CancellationToken::new();
@@ -65,6 +64,9 @@ async fn an_edit_is_overwritten_and_unpaid_purchases_wait() {
         log.shared().began_ms += DAY_MS;
         log.apply(Command::Tick);
         log.deliver(Fact::Looked { began: log.now() });
+        reaches(&log, &shop, [13, 3]).await;
+        let drift = log.read_state(|state| state.data().drifts.last());
+        log.apply(Command::Decide { drift, accept: false });
         reaches(&log, &shop, [17, 3]).await;
 
         shop.cancel(cancelled).unwrap();

@@ -61,7 +61,8 @@ async fn a_bundle_of_woocommerce_takes_its_parts_once() {
     shows(&seller.shops[0], &[("MUG", 7), ("TEA", 9), ("SET", 3)]).await;
 }
 
-// One line of 1.5 m must not void the order, and no part of a unit that was sold may go on sale again.
+// One line of 1.5 m must not void the order, and no part of a unit that was sold may go on sale again. The shop keeps the
+// unsold half, because pushes are differences.
 #[tokio::test]
 async fn a_fraction_in_woocommerce_takes_a_whole_unit() {
     let mut options = shop(ShopKind::WooCommerce, &["MUG", "ROPE"]);
@@ -72,7 +73,7 @@ async fn a_fraction_in_woocommerce_takes_a_whole_unit() {
     seller.shops[0].sell(&[("MUG", 2), ("ROPE", 15)]).unwrap();
     seller.has("MUG", "committed", 2).await;
     seller.book("receipt", &["MUG", "ROPE"], 1).await;
-    shows(&seller.shops[0], &[("MUG", 9), ("ROPE", 90)]).await;
+    shows(&seller.shops[0], &[("MUG", 9), ("ROPE", 95)]).await;
 }
 
 // Orders name the variation's SKU. If the sale came off that SKU, the parent would be raised by it again.

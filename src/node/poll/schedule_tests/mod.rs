@@ -327,17 +327,19 @@ async fn an_unreadable_webhook_starts_a_poll() {
 }
 
 // If nothing else happens, the time of the last log entry is from before the units went missing. A poll with that time
-// would end no wait, and the shop would show 0 for minutes longer.
+// would end no wait, and nobody would be asked for minutes longer.
 #[tokio::test(start_paused = true)]
 async fn the_poll_for_missing_units_ends_their_wait() {
     let world = World::start("shopify", "poll = { every = \"1h\" }", ShopState::default());
+    let questions =
+        || world.cluster.read_state(|state| state.data().drifts.of_shop("shop").count());
     world.lose_mugs(10).await;
-    assert_eq!((world.calls_in(Duration::from_secs(175)).await, world.shown()), (1, 0));
+    assert_eq!((world.calls_in(Duration::from_secs(175)).await, questions()), (1, 0));
     // The poll fails once.
     world.shop.lock().poll_error = Some(ApiError::NotFound(None));
     assert_eq!(world.calls_in(6 * SECOND).await, 1);
     world.shop.lock().poll_error = None;
-    assert_eq!((world.calls_in(5 * SECOND).await, world.shown()), (1, 10));
+    assert_eq!((world.calls_in(5 * SECOND).await, questions()), (1, 1));
 }
 
 // Each missing unit would make a busy shop list its orders of ten minutes again, while quick polls wait.

@@ -69,7 +69,7 @@ async fn a_drift_check_commits_only_the_listing_that_differs() {
 // Another app writes all quantities without a webhook. Pushes find only those of the SKUs that sell elsewhere.
 #[tokio::test(start_paused = true)]
 async fn a_few_drifts_bring_the_drift_check_forward() {
-    for (listings, written, sold, shown) in [(20, 0, 3, 9), (500, 50, 3, 9), (20, 0, 2, 0)] {
+    for (listings, written, sold, shown) in [(20, 50, 3, 9), (500, 50, 3, 9), (20, 50, 2, 50)] {
         let (node, shop) = surveyed("woocommerce", listings, 9).await;
         shop.lock().stock.compares = true;
         // A check just before the writes must not hide them.

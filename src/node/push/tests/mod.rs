@@ -284,7 +284,7 @@ async fn after_an_outage_only_the_newest_quantities_go() {
     let shop = FakeShop::with(1, 0);
     let metrics = start(&node, 1, &shop);
     at_rest(&node).await;
-    for _ in 0..30 {
+    for _ in 0..100 {
         shop.fails(PushError::Refused("no connection".into()));
     }
     for _ in 0..10 {
@@ -293,10 +293,11 @@ async fn after_an_outage_only_the_newest_quantities_go() {
     }
     assert_eq!(metrics.breaker_of(CHANNEL), Some(metrics::BreakerState::Open));
     let tried = shop.sent().len();
-    assert!(tried < 20, "{tried} calls in 200 s of outage");
+    // One probe every 3 seconds, after the first quick retries.
+    assert!(tried < 200 / 3 + 10, "{tried} calls in 200 s of outage");
     at_rest(&node).await;
     assert!((0..20).all(|n| shop.shows(n) == 10));
-    assert_eq!(shop.sent().len(), 30 + 20);
+    assert_eq!(shop.sent().len(), 100 + 20);
     assert!(sent_at(&shop, 19, 9).is_none());
     assert_eq!(metrics.breaker_of(CHANNEL), Some(metrics::BreakerState::Closed));
 }

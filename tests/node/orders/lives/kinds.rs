@@ -36,6 +36,7 @@ const UNITS: Manner = Manner {
     cancel: Part::Units,
     ship: Part::Units,
     edits: false,
+    writes_off_edits: false,
     returns: Returns::Restocked,
     ends_open_units: false,
     late_cancel: true,
@@ -49,6 +50,7 @@ pub(crate) const KINDS: [Kind; 7] = [
         name: "shopify",
         manner: Manner {
             edits: true,
+            writes_off_edits: true,
             returns: Returns::Either,
             exchanges: true,
             recalls: true,

@@ -18,6 +18,8 @@ pub(crate) struct Manner {
     pub(crate) ship: Part,
     /// True if an edit can remove units from a line without a refund.
     pub(crate) edits: bool,
+    /// True if such units are written off, because the channel reports each restock as a refund.
+    pub(crate) writes_off_edits: bool,
     /// The treatment of shipped units that come back.
     pub(crate) returns: Returns,
     /// True if the channel does not say which units remain, so that a refund without a restock is of open units first.
@@ -313,13 +315,15 @@ impl Order {
 
 /// Committed units and units on hand by SKU, once all changes are known.
 pub(crate) fn truth<'a>(
+    manner: Manner,
     orders: impl IntoIterator<Item = &'a Order>,
 ) -> BTreeMap<String, (i64, i64)> {
     let mut levels: BTreeMap<String, (i64, i64)> = BTreeMap::new();
     for line in orders.into_iter().flat_map(|order| &order.lines) {
         let level = levels.entry(line.sku().into()).or_default();
         level.0 += line.open();
-        level.1 += line.returned - line.shipped;
+        level.1 +=
+            line.returned - line.shipped - if manner.writes_off_edits { line.edited } else { 0 };
     }
     levels.retain(|_, level| *level != (0, 0));
     levels

@@ -236,7 +236,7 @@ fn check(kind: &Kind, lives: &[Life], seed: u64) -> Result<(), TestCaseError> {
     let data = ledger.state.data();
     let dead: Vec<_> = data.dead.entries().iter().map(|(_, letter)| &letter.reason).collect();
     prop_assert_eq!(dead, Vec::<&String>::new(), "{}: {:#?}", kind.name, all);
-    prop_assert_eq!(ledger.levels(), truth(&expected), "{}: {:#?}", kind.name, all);
+    prop_assert_eq!(ledger.levels(), truth(kind.manner, &expected), "{}: {:#?}", kind.name, all);
     let sums = invariant::levels_are_sums(data, ledger.movements.iter().collect());
     prop_assert_eq!(
         sums.and_then(|()| invariant::orders_are_settled(data)),
@@ -322,7 +322,7 @@ fn lives_have_everything_in_them() {
         ];
         let known = steps.iter().filter(|known| **known).count();
         assert_eq!(moments.len(), 1 + known, "{}: {moments:#?}", kind.name);
-        assert_ne!(truth(moments.last()), truth(moments.first()), "{}", kind.name);
+        assert_ne!(truth(manner, moments.last()), truth(manner, moments.first()), "{}", kind.name);
         let exchange = Step::Exchange { line: 0, units: 1 };
         for (step, known) in [
             (exchange, manner.exchanges),
