@@ -8,7 +8,9 @@ use crate::filters::{self, counted};
 use crate::reply::{self, Outcome, Rejection};
 use crate::visit::Visit;
 use client::calls;
-use model::attention::AttentionList;
+use model::OpenEnum;
+use model::attention::{AttentionKind, AttentionList};
+use model::conditions::Code;
 use model::page::ListPage;
 use model::reorder::ReorderLine;
 use model::report::{SalesReport, ShopFigures, StockValue, ValueQuery};
@@ -46,7 +48,7 @@ impl HomePage {
         } else if self.list.groups.iter().any(|group| group.urgent) {
             ("bad", "An urgent problem needs your attention".into())
         } else if self.list.open_drifts > 0 {
-            ("warn", format!("{} to decide on", counted(self.list.open_drifts, "difference")))
+            ("", "The audit has found no mismatch so far".into())
         } else if audit.verified == audit.listings.max(1) {
             ("good", "Your shops match your stock".into())
         } else {
@@ -100,7 +102,23 @@ async fn page(visit: &Visit) -> Outcome {
     let list = attention::shared(visit).await?;
     let rows = channels::statuses(visit, &list).await?;
     let (is_admin, lacks_backups) = (visit.is_admin(), settings::lacks_backups(visit).await?);
-    reply::page("Home", &HomePage { list: list.by_fix(), rows, is_admin, lacks_backups })
+    let list = without_questions(list.by_fix());
+    reply::page("Home", &HomePage { list, rows, is_admin, lacks_backups })
+}
+
+/// Takes the questions out of the groups, because they have a card of their own.
+fn without_questions(mut list: AttentionList) -> AttentionList {
+    let is_question = |code: &OpenEnum<Code>| {
+        matches!(code.known(), Some(Code::Drift | Code::DriftWithheld | Code::ManyDrifts))
+    };
+    let counts = list.counts.iter().filter(|count| is_question(&count.code));
+    let questions: usize = counts.map(|count| count.total).sum();
+    for group in list.groups.iter_mut().filter(|group| group.kind == AttentionKind::Difference) {
+        group.items.retain(|item| !is_question(&item.code));
+        group.total = group.total.saturating_sub(questions).max(group.items.len());
+    }
+    list.groups.retain(|group| group.total > 0);
+    list
 }
 
 async fn next(visit: &Visit) -> Outcome {

@@ -279,6 +279,12 @@ async fn a_small_difference_is_shown_and_raises_no_alert() {
     assert!(text.starts_with("woo showed 80 of") && text.ends_with("On sale now: 80."), "{text}");
     assert!(text.contains(large["shown_at"].as_str().unwrap()), "{text}");
     assert!(cure.contains("shop is right, 80 will") && cure.contains("right, 100 will"), "{cure}");
+    until_true("Home has both questions", async || {
+        console.page("overview").await.contains("2 open questions")
+    })
+    .await;
+    let home = console.page("overview").await;
+    assert!(home.matches("woo showed 80 of").count() == 1 && !home.contains("to decide"), "{home}");
 
     let hide = json!({ "id": alert["id"], "version": alert["version"] });
     assert_eq!(seller.node().post("/v1/attention/hide", &hide).await.status, 200);
