@@ -281,7 +281,7 @@ pub struct SkuFilters {
     pub shortfall: bool,
     /// SKUs in one condition, whatever the location: `out` (nothing is sellable), `low` (something is sellable, but at
     /// most its `low_at`, or for under 14 days), `oversold` (it has a shortfall beyond backorders), `unlinked` (it has no listing, and is in no
-    /// kit) or `off_sale` (it has entries in `off_sale` or `drifts`).
+    /// kit) or `off_sale` (it has entries in `off_sale`).
     #[param(value_type = Option<String>)]
     pub only: Option<OpenEnum<StockCondition>>,
     /// Words that must all be in the SKU, its name or its barcode, in any letter case.

@@ -24,6 +24,9 @@ test("questions show their numbers, are answered by selection with an undo, and 
 
   await page.getByRole("link", { name: "See all, and answer" }).click();
   await sees(page, "The shop is right: 12 on sale");
+  await inspect(page, "questions");
+  await page.getByRole("link", { name: "All units off sale" }).click();
+  await page.getByRole("heading", { level: 1, name: "Off sale" }).waitFor();
   await inspect(page, "off-sale");
   await page.getByLabel("Select all").check();
   await page.getByRole("button", { name: "My stock is right", exact: true }).click();

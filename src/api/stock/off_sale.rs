@@ -6,7 +6,6 @@ use state::listing::{Difference, ListingId, WaitReason};
 use state::stock::Stock;
 use state::{Data, Millis, State};
 
-use crate::channels::drifts;
 use base::clock::rfc3339;
 use model::off_sale::{OffSaleReason, OffSaleUnits};
 
@@ -96,11 +95,10 @@ pub(crate) fn of_listings(data: &Data, channel: &str, sku: &str) -> Vec<OffSaleU
     [entries(sku, channel, waits), withheld].concat()
 }
 
-/// Returns true if a SKU has units off sale, or a drift in a shop.
+/// Returns true if a SKU has units off sale.
 pub(crate) fn has_any(data: &Data, sku: &str, stock: &Stock) -> bool {
     let mut listings = stock.listings.packed();
     stock.levels.iter().any(|(_, level)| level.unfound.ceil() > 0)
-        || drifts::of_sku(data, sku).next().is_some()
         || listings.any(|(key, _)| !of_listings(data, key.channel(), sku).is_empty())
 }
 

@@ -107,7 +107,7 @@ fn add_answers(rows: &mut Rows, drifts: &[&DriftDetails]) {
 }
 
 /// A further table of drifts in shops, if there are any.
-pub(in crate::cli) fn question_rows(drifts: &[&DriftDetails]) -> Rows {
+pub(in crate::cli) fn question_rows(drifts: &[DriftDetails]) -> Rows {
     if drifts.is_empty() {
         return Rows::new();
     }
@@ -115,7 +115,7 @@ pub(in crate::cli) fn question_rows(drifts: &[&DriftDetails]) -> Rows {
     rows.extend(
         drifts.iter().map(|drift| vec![cell(&drift.id), cell(&drift.channel), cell(&drift.sku)]),
     );
-    add_answers(&mut rows, drifts);
+    add_answers(&mut rows, &drifts.iter().collect::<Vec<_>>());
     rows.insert(0, Vec::new());
     rows
 }

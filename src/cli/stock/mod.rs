@@ -186,7 +186,7 @@ pub(super) struct StockFilterArgs {
     #[arg(long)]
     shortfall: bool,
     /// Only SKUs that are sold out, low on stock, oversold, without a listing and in no bundle, or with units off
-    /// sale. off_sale lists these units with their reasons, and the drifts in shops.
+    /// sale. off_sale lists these units with their reasons.
     #[arg(long, value_parser = one_of::<StockCondition>())]
     only: Option<OpenEnum<StockCondition>>,
     /// Words that must all be in the SKU, its name or its barcode, in any letter case.
@@ -295,8 +295,9 @@ async fn list(args: StockFilterArgs) -> Result<(), CommandError> {
     if filters.only.is_some_and(|only| only == StockCondition::OffSale) {
         let page = fetch_at_most(&target, call, limit.unwrap_or(u64::MAX)).await?;
         show(&target, &page, |page| {
-            let skus: Vec<_> = page.items.iter().map(|stock| &**stock).collect();
-            off_sale(&skus).into_iter().skip(1).collect()
+            let units: Vec<_> =
+                page.items.iter().flat_map(|stock| stock.off_sale.clone()).collect();
+            off_sale_rows(&units).into_iter().skip(1).collect()
         });
         return Ok(());
     }
@@ -305,13 +306,6 @@ async fn list(args: StockFilterArgs) -> Result<(), CommandError> {
         described_levels(&page.items)
     });
     Ok(())
-}
-
-/// The further tables of the units that are off sale, and of the drifts in shops.
-fn off_sale(skus: &[&StockDetails]) -> Rows {
-    let units: Vec<_> = skus.iter().flat_map(|stock| stock.off_sale.clone()).collect();
-    let drifts: Vec<_> = skus.iter().flat_map(|stock| &stock.drifts).collect();
-    [off_sale_rows(&units), question_rows(&drifts)].concat()
 }
 
 async fn by_day(
@@ -337,7 +331,9 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
             let query = StockQuery { at, ..StockQuery::default() };
             let stock = fetch(&target, calls::get_stock(&sku).query(&query)).await?;
             show(&target, &stock, |stock| {
-                [with_blocked(stock), off_sale(&[stock]), locations::of_sku(stock)].concat()
+                let (units, drifts) =
+                    (off_sale_rows(&stock.off_sale), question_rows(&stock.drifts));
+                [with_blocked(stock), units, drifts, locations::of_sku(stock)].concat()
             });
         }
         StockCommand::Explain { channel, sku, listing, target } => {

@@ -340,20 +340,23 @@ async fn a_selection_from_two_shops_is_answered_and_undone() {
         let skus = seller.node().list("/v1/stock?only=off_sale", 2).await;
         skus.iter().map(|stock| stock["sku"].as_str().unwrap()).collect::<Vec<_>>().join(" ")
     };
-    assert_eq!(listed().await, "P-1 P-2 P-3");
+    assert_eq!(listed().await, "P-1 P-3", "an increase keeps nothing off sale");
     let said = seller.run(&["stock", "list", "--only", "off_sale"]);
-    assert!(said.contains("130") && said.contains("P-3") && !said.contains("P-4"), "{said}");
+    assert!(said.contains("P-3") && !said.contains("P-2"), "{said}");
     seller.show(90, 90).await;
 
     let console = Browser::sign_in(seller.node(), TOKEN).await;
-    assert_eq!(console.page("stock/off-sale").await.matches("name=\"drift\"").count(), 3);
+    for (page, rows) in [("stock/off-sale", 2), ("stock/questions", 3)] {
+        assert_eq!(console.page(page).await.matches("name=\"drift\"").count(), rows, "{page}");
+    }
     let reject = format!("/console/stock/off-sale?accept=false&{}", selection[..2].join("&"));
     let response = console.act(&reject).await;
     assert!(response.contains("Still open in woo: 1 question"), "{response}");
     assert_eq!(listed().await, "P-3");
     seller.show(100, 100).await;
     console.act(address(&response, "/console/stock/off-sale/undo")).await;
-    assert_eq!(listed().await, "P-1 P-2 P-3");
+    assert_eq!(listed().await, "P-1 P-3");
+    assert_eq!(seller.node().list("/v1/drifts", 10).await.len(), 3);
     seller.show(90, 90).await;
     seller.close().await;
 }

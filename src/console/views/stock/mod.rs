@@ -38,6 +38,7 @@ pub(super) const ROUTES: &[Route] = routes![
     page "stock/export" => export,
     page "stock/locations" => locations::page,
     page "stock/off-sale" => off_sale::page,
+    page "stock/questions" => off_sale::questions,
     action "stock/off-sale" => off_sale::decide,
     action "stock/off-sale/undo" => off_sale::undo,
     page "stock/new" => new::page,

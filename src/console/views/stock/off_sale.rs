@@ -1,4 +1,4 @@
-//! The page of all units that are off sale and all open questions, and the answers for a selection of them.
+//! The pages of all units that are off sale and of all open questions, and the answers for a selection of them.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,11 @@ use super::ROWS;
 use crate::filters::{self, address, counted};
 use crate::reply::{self, Done, Outcome, Rejection};
 use crate::views::changes::undoable;
+use crate::views::channels;
 use crate::visit::Visit;
 use client::calls;
-use model::channels::{DriftsDecision, PushRequest};
-use model::page::ListPage;
+use model::channels::{DriftDetails, DriftFilter, DriftsDecision, PushRequest};
+use model::page::{ListPage, Paging};
 use model::stock::{SkuFilters, StockCondition, StockDetails};
 
 #[derive(Template)]
@@ -33,9 +34,34 @@ pub(super) async fn page(visit: &Visit) -> Outcome {
     };
     let skus = visit.fetch(calls::list_stock().query(&filters)).await?;
     let mut drifts = skus.items.iter().flat_map(|stock| &stock.drifts);
-    let may_accept = drifts.any(|drift| drift.if_accepted.is_some());
+    let may_accept = drifts.any(|drift| drift.withheld > 0 && drift.if_accepted.is_some());
     let is_later = filters.cursor.is_some();
     reply::page("Off sale", &OffSalePage { visit, skus, is_later, may_accept })
+}
+
+#[derive(Template)]
+#[template(path = "stock/questions.html")]
+struct QuestionsPage<'a> {
+    visit: &'a Visit,
+    drifts: Vec<DriftDetails>,
+    has_more: bool,
+    may_accept: bool,
+}
+
+/// Lists the oldest questions of each shop. In one list for all channels, an ERP's differences could displace them.
+pub(super) async fn questions(visit: &Visit) -> Outcome {
+    let (mut drifts, mut has_more) = (Vec::<DriftDetails>::new(), false);
+    for shop in channels::all(visit).await? {
+        let call = calls::list_drifts()
+            .query(&DriftFilter { channel: Some(shop.name) })
+            .query(&Paging { limit: Some(ROWS), cursor: None });
+        let ListPage { mut items, next } = visit.fetch(call).await?;
+        items.retain(|drift| drift.location.is_none());
+        has_more |= next.is_some() && !items.is_empty();
+        drifts.extend(items);
+    }
+    let may_accept = drifts.iter().any(|drift| drift.if_accepted.is_some());
+    reply::page("Questions", &QuestionsPage { visit, drifts, has_more, may_accept })
 }
 
 /// The result of an answer about a shop's quantity.
