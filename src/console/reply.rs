@@ -101,6 +101,8 @@ pub(crate) struct Rejection {
     pub(crate) options: Vec<RequestOption>,
     /// True if a sign-in lacks a valid one-time code.
     pub(crate) needs_code: bool,
+    /// True if the question that was answered has changed, or is gone.
+    pub(crate) is_outdated: bool,
     offer: Option<Offer>,
 }
 
@@ -111,7 +113,14 @@ impl Rejection {
     }
 
     pub(crate) fn with(status: StatusCode, text: impl Into<String>) -> Self {
-        Self { status, text: text.into(), options: Vec::new(), needs_code: false, offer: None }
+        Self {
+            status,
+            text: text.into(),
+            options: Vec::new(),
+            needs_code: false,
+            is_outdated: false,
+            offer: None,
+        }
     }
 
     /// Offers an action as the cure.

@@ -26,7 +26,7 @@ use crate::{Console, HOME, access};
 use base::http::Caller;
 use client::{ApiCall, ApiRequest};
 use model::access::{TokenDetails, TokenScope};
-use model::errors::{CodedError, worded};
+use model::errors::{CodedError, ErrorCode, worded};
 use model::problem::ProblemParameters;
 
 /// Most bytes of a file. The command line takes larger ones.
@@ -137,6 +137,7 @@ async fn rejection(response: Response) -> Rejection {
     let mut rejection =
         Rejection::of_api(status, &worded(&detail, &detail_codes), &parameters.unwrap_or_default());
     rejection.needs_code = kind == "code_required";
+    rejection.is_outdated = detail_codes.iter().any(|error| error.code == ErrorCode::DriftOutdated);
     rejection
 }
 

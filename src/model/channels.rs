@@ -367,7 +367,8 @@ pub struct DriftDetails {
     /// The ledger's location, if it is a difference from the stock on hand in an ERP.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub location: Option<String>,
-    /// The likely cause of such a difference, with its fix. For a shop, the reason why its edit was not accepted.
+    /// The likely cause of such a difference, with its fix. For a shop, the reason why its edit was not accepted, or
+    /// that a newer decrease still waits for orders.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
     /// The locations that a shop's listing sells from.

@@ -21,6 +21,10 @@ use model::channels::{
 use model::page::{ListPage, Paging};
 use model::{Named as _, OpenEnum};
 
+/// Missing units join the question only after their wait for orders.
+const NEWER_DECREASE: &str =
+    "A newer decrease in the shop is being checked, so these numbers may change.";
+
 fn number(id: &str) -> Result<u64, Problem> {
     id.parse().map_err(|_| Problem::missing(format!("there is no drift {id:?}")))
 }
@@ -83,7 +87,12 @@ pub(crate) fn details(data: &Data, id: &ListingId) -> Option<DriftDetails> {
         let level = data.level(sku, location)?;
         Some(erp::drift_cause(&level, level.compared_with(channel)?, drift.units))
     });
-    let cause = question.reason.map(reason_in_words).or(question.origin.map(origin_in_words));
+    let reason = question.reason.map(reason_in_words).or(question.origin.map(origin_in_words));
+    let is_overtaken = listing.as_ref().is_some_and(|listing| {
+        let waiting = listing.discrepancy.unexplained().found();
+        waiting.iter().any(|found| found.units < 0 && found.since > question.found_at)
+    });
+    let cause = if is_overtaken { Some(NEWER_DECREASE) } else { reason };
     let of_shop = key.location().is_none().then_some(&question);
     let refused_at = sources.filter(|_| of_shop.is_some() && question.if_accepted.is_none());
     Some(DriftDetails {

@@ -318,7 +318,11 @@ async fn decide(visit: &Visit) -> Outcome {
     }
     let Input { drift, accept } = visit.input()?;
     let call = if accept { calls::accept_drift(&drift) } else { calls::reject_drift(&drift) };
-    let change = visit.fetch(call).await?.change;
+    let change = match visit.fetch(call).await {
+        // A refusal would leave the outdated question on the page.
+        Err(rejection) if rejection.is_outdated => return Ok(Done::new(rejection.text).into()),
+        decided => decided?.change,
+    };
     // A decision on an ERP's quantity is no change.
     let done = match (change, accept) {
         (Some(_), _) => super::stock::off_sale::answered(accept),

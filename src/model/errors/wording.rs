@@ -74,6 +74,8 @@ pub(super) const fn template(code: ErrorCode) -> &'static str {
              listing",
         ErrorCode::ProductUnknown =>
             "map the SKU to a product that exists. In a listings file, a variation also needs its “Parent ID”",
+        ErrorCode::DriftOutdated =>
+            "nothing was decided: the shop's number has changed, or the question was already answered",
         ErrorCode::ParentIdInvalid => "“Parent ID” in a listings file must be a number: the parent product's id",
         ErrorCode::CredentialsKeyMissing =>
             "this server lacks the key of its credentials, and no server that responds has it. It cannot read or \

@@ -137,6 +137,7 @@ errors! {
         "the listing's id must be the SKU of an inventory item of the Inventory API, or its api must be trading";
     ProductUnknown = product_unknown: "map the SKU to a product that exists, a variation with its parent_id";
     ParentIdInvalid = parent_id_invalid: "parent_id is a number: the parent product's id";
+    DriftOutdated = drift_outdated: "there is no such drift: it was decided on, or has changed since; list them again";
 
     // Servers
     CredentialsKeyMissing = credentials_key_missing(channel: &str):

@@ -294,6 +294,31 @@ async fn a_small_difference_is_shown_and_raises_no_alert() {
     seller.close().await;
 }
 
+// A second decrease waits for orders before it replaces the question. A page that is open meanwhile has old numbers.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_answer_to_an_outdated_question_leads_to_the_current_one() {
+    let seller = Seller::open().await;
+    seller.edit(&seller.woo, SKU, 90).await;
+    seller.show(90, 90).await;
+    let console = Browser::sign_in(seller.node(), TOKEN).await;
+    let page = console.page("stock/questions").await;
+    assert!(!page.contains("is being checked"), "{page}");
+    seller.woo.set_available(SKU, 85).unwrap();
+    seller.run(&["channel", "push", "woo", SKU]);
+    until_true("the question names the newer decrease", async || {
+        console.page("stock/questions").await.contains("is being checked")
+    })
+    .await;
+    seller.edit(&seller.woo, SKU, 85).await;
+    let answer = address(&page, "/console/attention/difference");
+    let response = console.act(&format!("{answer}&accept=true")).await;
+    assert!(response.contains("has changed, or the question was already answered"), "{response}");
+    let page = console.page("stock/questions").await;
+    assert!(page.contains("woo showed 85 of") && !page.contains("is being checked"), "{page}");
+    assert_eq!(seller.node().get("/v1/stock/P-1").await["on_hand"], 100);
+    seller.close().await;
+}
+
 // A person types 120, sees it set back, and types 125, also into the other shop. The differences would add up to 170.
 #[tokio::test(flavor = "multi_thread")]
 async fn each_answer_gives_the_quantity_that_its_question_showed() {

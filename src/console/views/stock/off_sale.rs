@@ -110,9 +110,10 @@ pub(super) async fn decide(visit: &Visit) -> Outcome {
     }
     let done = Done::new(lines.join(" "));
     match changes[..] {
-        [] => Err(Rejection::new(
-            "Nothing was decided. The selected rows have changed, or each needs an answer of its own. Reload the page.",
-        )),
+        // A refusal would leave outdated rows on the page.
+        [] => Ok(Done::new(
+            "Nothing was decided. The selected rows have changed, were already answered, or each needs an answer of its own.",
+        ).into()),
         [change] => Ok(undoable(done, Some(change)).into()),
         _ => {
             let ids: Vec<_> = changes.iter().map(ToString::to_string).collect();
