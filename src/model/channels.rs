@@ -358,7 +358,8 @@ pub struct DriftDetails {
     /// The channel or the feed whose quantity wins over the shop's. If the shop is right, count the product there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub master: Option<String>,
-    /// True for a surplus that a restock may still explain. It can be decided on already.
+    /// True for a surplus that a restock may still explain, so not for a number that a person wrote. It can be decided on
+    /// already.
     #[serde(default)]
     pub pending: bool,
     /// True if it needs a person's attention. Others appear only on the product's page, on Home and in the digest.

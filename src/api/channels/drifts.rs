@@ -107,7 +107,7 @@ pub(crate) fn details(data: &Data, id: &ListingId) -> Option<DriftDetails> {
         if_accepted: of_shop.and_then(|question| question.if_accepted),
         if_rejected: of_shop.map(|question| question.if_rejected),
         master: refused_at.unwrap_or_default().iter().find_map(|at| master(data, sku, at)),
-        pending: question.is_pending,
+        pending: question.is_pending && question.origin != Some(WriteOrigin::Person),
         escalated: needs_attention(data, id),
         location: key.location().map(Into::into),
         cause: of_erp.or(cause.map(Into::into)),

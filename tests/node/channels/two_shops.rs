@@ -268,6 +268,10 @@ async fn a_small_difference_is_shown_and_raises_no_alert() {
     assert!(!home.contains("card good"), "{home}");
     let product = console.page("stock/sku?sku=P-1").await;
     assert!(product.contains("My stock is right: 100 on sale"), "{product}");
+    assert!(
+        product.contains("The shop sells it from") && !product.contains("are held for"),
+        "{product}"
+    );
     for command in [&["stock", "get", SKU][..], &["stock", "explain", "store", SKU]] {
         let said = seller.run(command);
         assert!(said.contains("lowered in the shop without an order"), "{said}");

@@ -12,12 +12,11 @@ pub(super) struct Shown {
     pub(super) fact: String,
     /// Such as "1 available, 2 as safety stock".
     pub(super) why: String,
-    pub(super) is_closed: bool,
 }
 
 impl Shown {
     pub(super) fn new(
-        explained: Explained,
+        mut explained: Explained,
         stock: &StockDetails,
         shop: Option<&ChannelDetails>,
     ) -> Self {
@@ -29,7 +28,16 @@ impl Shown {
                 format!("shows {}, and should show {}", grouped(shown), grouped(explained.desired))
             }
         };
-        Self { why: reasons(&explained, stock, is_closed).join(", "), explained, fact, is_closed }
+        // The page lists the units that are off sale, each with its exact reason.
+        let is_listed = !explained.off_sale.is_empty()
+            && explained
+                .steps
+                .iter()
+                .any(|step| step.what == "wanted" && step.units == explained.shown);
+        if is_closed || is_listed {
+            explained.not_raised = None;
+        }
+        Self { why: reasons(&explained, stock, is_closed).join(", "), explained, fact }
     }
 }
 
