@@ -25,6 +25,12 @@ final class HeldEditsTest extends PluginCase {
 		$this->assertSame( array(), $this->sent() );
 	}
 
+	/** "Needs attention" omits differences of one or two units. */
+	public function test_the_notice_names_the_page_with_all_questions(): void {
+		$this->exchange( self::MUG );
+		$this->assertStringContainsString( 'click &quot;Edits&quot;', $this->notices() );
+	}
+
 	/**
 	 * @testWith [{"count": 0, "skus": []}]
 	 *           [{"count": 1, "skus": "MUG"}]

@@ -45,7 +45,7 @@ final class Held_Edits {
 		$names = get_transient( self::TRANSIENT );
 		if ( false !== $names ) {
 			/* translators: %s: a list of SKUs */
-			$text = __( 'Stockraft has not recorded the changed stock of %s. Accept or reject each change under "Needs attention" in the Stockraft console.', 'stockraft' );
+			$text = __( 'Stockraft has not recorded the changed stock of %s. To decide, open this shop under "Shops" in the Stockraft console, and click "Edits".', 'stockraft' );
 			wp_admin_notice( esc_html( sprintf( $text, $names ) ), array( 'type' => 'warning' ) );
 		}
 	}
