@@ -97,7 +97,7 @@ pub(crate) async fn edit(
         definition.rate_milli = rate.unwrap_or(definition.rate_milli);
         if let Some(edits) = edits {
             definition.edits = edits;
-            definition.settings.remove(node::leader::chores::FORMER_EDITS_KEY);
+            definition.was_overwriting = false;
         }
         definition.burst = edit.burst.unwrap_or(definition.burst);
         definition.per_day = edit.per_day.unwrap_or(definition.per_day);

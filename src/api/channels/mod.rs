@@ -127,11 +127,11 @@ fn to_api(d: Definition) -> Defined {
         per_day,
         compares,
         shadow,
-        mut settings,
+        settings,
         sells_from,
         edits,
+        was_overwriting: _,
     } = d;
-    settings.remove(node::leader::chores::FORMER_EDITS_KEY);
     Defined {
         edits: Some(drifts::treatment(edits).into()),
         sells_from: Some(sells_from),
@@ -170,6 +170,7 @@ fn to_state(d: Defined) -> Result<Definition, Problem> {
     } = d;
     Ok(Definition {
         edits: edits.as_ref().map(drifts::mode).transpose()?.unwrap_or_default(),
+        was_overwriting: false,
         sells_from: sells_from.unwrap_or_default(),
         kind,
         location,

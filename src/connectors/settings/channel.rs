@@ -189,6 +189,7 @@ impl ChannelConfig {
             settings,
             sells_from: self.sells_from.clone(),
             edits: self.edits,
+            was_overwriting: false,
         }
     }
 

@@ -53,6 +53,9 @@ pub struct Definition {
     /// The treatment of quantities that are changed in its admin.
     #[serde(with = "formats::since_4")]
     pub edits: EditMode,
+    /// True if an upgrade replaced `overwrite` by `ask`, and nobody has chosen a mode since.
+    #[serde(with = "formats::since_6")]
+    pub was_overwriting: bool,
 }
 
 impl Definition {
@@ -74,6 +77,7 @@ impl Definition {
             settings: BTreeMap::new(),
             sells_from: Vec::new(),
             edits: EditMode::Ask,
+            was_overwriting: false,
         }
     }
 

@@ -175,7 +175,7 @@ async fn only_the_file_keeps_overwrite(node: &Node) {
     })
     .await;
     let south = node.get("/v1/channels/south").await;
-    assert!(south["edits"] == "ask" && south["settings"].get("former_edits").is_none(), "{south}");
+    assert_eq!(south["edits"], "ask", "{south}");
 }
 
 // A seller who upgrades has months of sales and counts in the ledger. If a quantity changes then, or three nodes

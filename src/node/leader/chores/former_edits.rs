@@ -10,15 +10,12 @@ use state::{Command, Data};
 use config::Config;
 use types::channel::EditMode;
 
-/// The mark among the settings of a definition. The API does not show it.
-pub const FORMER_EDITS_KEY: &str = "former_edits";
-
 /// Gives the channels of an earlier release the default mode of this one.
 pub(crate) fn ask_instead_of_overwrite(data: &mut Data) {
     for definition in data.channels.values_mut().map(|channel| &mut channel.definition) {
         if definition.edits == EditMode::Overwrite {
             definition.edits = EditMode::Ask;
-            definition.settings.insert(FORMER_EDITS_KEY.into(), "overwrite".into());
+            definition.was_overwriting = true;
         }
     }
 }
@@ -41,9 +38,9 @@ impl NamedInFile {
             // A new definition would take a removal back.
             let channel = data.channels.get(name).filter(|channel| channel.leaving.is_none())?;
             let mut definition = channel.definition.clone();
-            definition.settings.remove(FORMER_EDITS_KEY)?;
+            let is_marked = std::mem::take(&mut definition.was_overwriting);
             definition.edits = EditMode::Overwrite;
-            Some(Command::PutChannel { name: name.clone(), definition })
+            is_marked.then(|| Command::PutChannel { name: name.clone(), definition })
         })
     }
 

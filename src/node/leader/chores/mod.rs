@@ -19,7 +19,6 @@ use crate::poll::survey::is_surveyed;
 use crate::queue::route;
 use crate::replica::cluster_view::ClusterView;
 use config::{Builtin, Config, cron};
-pub use former_edits::FORMER_EDITS_KEY;
 pub(crate) use former_edits::ask_instead_of_overwrite;
 pub use missing::{missing_channel_hint, missing_channels};
 
