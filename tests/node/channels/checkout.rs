@@ -232,7 +232,7 @@ async fn a_reported_write_reaches_the_other_shop_once() {
     events.path.push_str("/events");
     events.headers.push(("x-wc-webhook-topic", "stock.written"));
     let mut writes = Vec::new();
-    for (token, old, new) in [("a", 10, 16), ("b", 16, 13)] {
+    let mut write = async |token: &str, old: i64, new: i64| {
         east.set_available("MUG", new).unwrap();
         writes.push(json!({
             "number": 1, "token": token, "listing": 1, "old": old, "new": new, "origin": "person", "at_ms": machine_ms(),
@@ -240,8 +240,20 @@ async fn a_reported_write_reaches_the_other_shop_once() {
         let report = json!({ "writes": writes, "now_ms": machine_ms() });
         let response = events.send(node, &report).await.unwrap();
         assert!((200..300).contains(&response.status), "{}", response.text());
+    };
+    for (token, old, new) in [("a", 10, 16), ("b", 16, 13)] {
+        write(token, old, new).await;
         both_show(new).await;
     }
+
+    run(node, &["channel", "set", "east", "--edits", "ask"]).await.unwrap();
+    write("c", 13, 20).await;
+    let drift = until("a question names the author", async || {
+        let drift = node.list("/v1/drifts", 10).await.pop()?;
+        (drift["cause"] == "The shop reported a change by a person.").then_some(drift)
+    })
+    .await;
+    assert_eq!(drift["pending"], false, "no restock explains a person's number: {drift}");
 }
 
 // WordPress announces no update of an uploaded plugin, so a shop would keep an old one unnoticed.
