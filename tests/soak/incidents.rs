@@ -11,13 +11,13 @@ use marketplace::walmart::ShippedUnits;
 use marketplace::{ShopError, ShopFaults, ShopItem, ShopKind, SimulatedShop};
 use oracle::{Millis, Units};
 
-use crate::merchant::{LOOK_INTERVAL, Merchant};
+use crate::merchant::{Answer, LOOK_INTERVAL, Merchant};
 use crate::plan::{MINUTE, Setup};
 use crate::story::{Effect, Outcome, Story};
 
 /// Minutes of the phase.
 const ORDERS_FAIL_AT: u64 = 38;
-const END: u64 = 100;
+const END: u64 = 110;
 /// The time until all shops show a change that a webhook, a quick poll or a read of the last units finds.
 const PROMPT: Millis = 3 * MINUTE;
 /// The same for a full poll or a drift check.
@@ -95,7 +95,7 @@ async fn play(incident: Incident, mut story: Story<'_>, setup: Setup) -> Outcome
         Incident::Blocked => blocked(&mut story).await,
         Incident::Shipments => shipments(&mut story).await,
         Incident::OrdersFail => orders_fail(&mut story).await,
-        Incident::Refill => refill(&mut story).await,
+        Incident::Refill => refill(&mut story, setup).await,
     };
     match played {
         Ok(()) => story.rest(END).await,
@@ -167,12 +167,13 @@ async fn old_quantity(story: &mut Story<'_>) -> Result<(), ShopError> {
     shop.set_available(sku, 5)?;
     story.step("written back", Effect { stock: 0, within: MINUTE, until: 36 }).await;
     if let Some(alert) = story.alert("drift").await {
-        story.merchant.reject_drift(alert["drift"].as_str().unwrap()).await;
+        story.merchant.answer(&alert, Answer::StockIsRight).await;
     }
     Ok(())
 }
 
-/// An update times out at the gateway, and lands after the update for the next sale.
+/// An update times out at the gateway, and lands after the update for the next sale. It is a difference, so it takes the
+/// sold units off a second time. They must return to sale without a question.
 async fn late_update(story: &mut Story<'_>) -> Result<(), ShopError> {
     let (slow, other, sku) = (story.shop(WooCommerce), story.shop(Shopify), story.sku());
     // No other incident has a push in this minute, which could share the call.
@@ -183,14 +184,18 @@ async fn late_update(story: &mut Story<'_>) -> Result<(), ShopError> {
     other.sell_one(sku, 2)?;
     story.step("sold again", Effect { stock: 3, within: PROMPT, until: 26 }).await;
     let (earlier, deadline) = (slow.pushes().len(), now_ms() + MINUTE + PROMPT);
-    while !slow.pushes_from(earlier).iter().any(|push| push.sku == sku && push.to == 5) {
+    while !slow
+        .pushes_from(earlier)
+        .iter()
+        .any(|push| push.sku == sku && push.applied && (push.from, push.to) == (3, 0))
+    {
         if now_ms() >= deadline {
             story.miss("the late update has not landed");
             break;
         }
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
-    story.step("landed", Effect { stock: 3, within: MINUTE, until: ORDERS_FAIL_AT }).await;
+    story.step("landed", Effect { stock: 3, within: 0, until: ORDERS_FAIL_AT }).await;
     Ok(())
 }
 
@@ -244,9 +249,11 @@ async fn orders_fail(story: &mut Story<'_>) -> Result<(), ShopError> {
     Ok(())
 }
 
-/// A delivery is typed into a shop and sells out. The next one has the same size, and must not pass for another app's write.
-async fn refill(story: &mut Story<'_>) -> Result<(), ShopError> {
+/// A delivery is typed into a shop that accepts edits, and sells out. The next one has the same size, like another app's write
+/// of the old quantity. So it goes on sale only once the merchant confirms it.
+async fn refill(story: &mut Story<'_>, setup: Setup) -> Result<(), ShopError> {
     let (shop, sku) = (story.shop(Shopify), story.sku());
+    let within = if setup == Setup::Webhooks { PROMPT } else { SLOW };
     // The mode applies to the whole shop, so its other incidents must be over.
     story.rest(60).await;
     story.merchant.accept_edits(shop).await;
@@ -256,6 +263,10 @@ async fn refill(story: &mut Story<'_>) -> Result<(), ShopError> {
     shop.sell_one(sku, 12)?;
     story.step("sold", Effect { stock: 0, within: PROMPT, until: 83 }).await;
     shop.set_available(sku, 12)?;
-    story.step("refilled", Effect { stock: 12, within: 0, until: END }).await;
+    story.step("typed again", Effect { stock: 0, within, until: 99 }).await;
+    if let Some(alert) = story.alert("drift").await {
+        story.merchant.answer(&alert, Answer::ShopIsRight).await;
+    }
+    story.step("confirmed", Effect { stock: 12, within: 0, until: END }).await;
     Ok(())
 }

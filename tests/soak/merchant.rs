@@ -25,6 +25,13 @@ pub(crate) type Alerts = BTreeMap<String, String>;
 /// The result of each audit, by its channel and the time of its end.
 pub(crate) type Audits = BTreeMap<(String, String), Value>;
 
+/// The answer to a question.
+#[derive(Clone, Copy)]
+pub(crate) enum Answer {
+    ShopIsRight,
+    StockIsRight,
+}
+
 pub(crate) struct Merchant {
     api: Node,
     running: JoinHandle<Result<(), String>>,
@@ -105,8 +112,14 @@ impl Merchant {
         self.api.call("POST", &path, Some(&json!({ "edits": "accept" }))).await.unwrap();
     }
 
-    pub(crate) async fn reject_drift(&self, id: &str) {
-        self.api.call("POST", &format!("/v1/drifts/{id}/reject"), None).await.unwrap();
+    /// Answers the question of an alert.
+    pub(crate) async fn answer(&self, alert: &Value, answer: Answer) {
+        let id = alert["drift"].as_str().unwrap();
+        let action = match answer {
+            Answer::ShopIsRight => "accept",
+            Answer::StockIsRight => "reject",
+        };
+        self.api.call("POST", &format!("/v1/drifts/{id}/{action}"), None).await.unwrap();
     }
 
     pub(crate) async fn request_audit(&self, shop: &SimulatedShop) {
