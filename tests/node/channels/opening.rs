@@ -137,6 +137,8 @@ async fn an_item_added_to_an_order_is_deducted_once() {
     let order = shop.sell_one("MUG", 2).unwrap();
     connect(node, "a", &shop, "--opening shop --edits accept --live").await.unwrap();
     let available = async || node.get("/v1/stock/MUG").await["available"].clone();
+    // A restock within a second of the opening count may be a part of it, and WooCommerce gives whole seconds.
+    tokio::time::sleep(std::time::Duration::from_secs(3)).await;
     shop.stage_line(order, "MUG", 3).unwrap();
     // The refund shows that the node has read the order with its new line.
     shop.reduce(order, "MUG", 1, true).unwrap();
