@@ -4,9 +4,29 @@
 
 use marketplace::{ShopKind, ShopOptions};
 use serde_json::{Value, json};
+use testkit::until_true;
 
-use super::{UNITS, audit, channel, conditions, connect, has_condition, pushed, stock};
+use super::{Audited, UNITS, audit, channel, conditions, connect, has_condition, pushed, stock};
 use crate::support::seller::{Seller, shop};
+
+/// Plays a story after which nothing needs attention, and audits. Also returns the story's result.
+async fn audit_story(
+    bug: Option<&str>,
+    options: ShopOptions,
+    story: &impl AsyncFn(&Seller) -> String,
+) -> (Seller, Audited, String) {
+    let planted = bug.map(|bug| ("STOCKRAFT_PLANTED_BUG".to_string(), bug.to_string()));
+    let seller = connect(vec![options], |node| node.env.extend(planted.clone())).await;
+    let (node, id) = (seller.node(), story(&seller).await);
+    seller.shops[0].drained().await;
+    testkit::agree(&[node]).await;
+    pushed(node).await;
+    let mut before = conditions(node).await;
+    before.retain(|condition| !(condition["channel"].is_null() && condition["sku"].is_null()));
+    assert_eq!(before, [Value::Null; 0], "{bug:?}");
+    let audited = audit(node, &[]).await;
+    (seller, audited, id)
+}
 
 /// Runs a story with and without a bug. The story returns the id of the listing or order that the finding must name.
 async fn assert_found(
@@ -16,16 +36,7 @@ async fn assert_found(
     story: impl AsyncFn(&Seller) -> String,
 ) {
     let run = async |bug: Option<&str>| {
-        let planted = bug.map(|bug| ("STOCKRAFT_PLANTED_BUG".to_string(), bug.to_string()));
-        let seller = connect(vec![options.clone()], |node| node.env.extend(planted.clone())).await;
-        let (node, id) = (seller.node(), story(&seller).await);
-        seller.shops[0].drained().await;
-        testkit::agree(&[node]).await;
-        pushed(node).await;
-        let mut before = conditions(node).await;
-        before.retain(|condition| !(condition["channel"].is_null() && condition["sku"].is_null()));
-        assert_eq!(before, [Value::Null; 0], "{bug:?}");
-        let audited = audit(node, &[]).await;
+        let (seller, audited, id) = Box::pin(audit_story(bug, options.clone(), &story)).await;
         let Some(bug) = bug else {
             audited.names(&[""; 0]);
             return;
@@ -42,7 +53,7 @@ async fn assert_found(
         // A single row escapes its bug. Other repairs fail, so the follow-up of the next seconds must not end the finding.
         if bug != "last-row-is-not-sent" {
             tokio::time::sleep(std::time::Duration::from_secs(4)).await;
-            assert!(has_condition(node, code).await, "{bug}");
+            assert!(has_condition(seller.node(), code).await, "{bug}");
         }
     };
     tokio::join!(Box::pin(run(Some(bug))), Box::pin(run(None)));
@@ -71,12 +82,33 @@ async fn bugs_in_pushing_are_found() {
         }
     };
     let (one, two): (&[&str], &[&str]) = (&["MUG"], &["CUP", "MUG"]);
-    let [high, low] = ["high", "low"].map(|side| format!("quantity_too_{side} woocommerce MUG"));
+    let high = "quantity_too_high woocommerce MUG";
     tokio::join!(
-        assert_found("zero-is-not-sent", woocommerce(one), &high, adjust(one, -UNITS, "1")),
-        assert_found("quantity-wraps", woocommerce(one), &low, adjust(one, 65_536, "1")),
-        assert_found("last-row-is-not-sent", woocommerce(two), &high, adjust(two, -3, "2")),
+        assert_found("zero-is-not-sent", woocommerce(one), high, adjust(one, -UNITS, "1")),
+        assert_found("last-row-is-not-sent", woocommerce(two), high, adjust(two, -3, "2")),
     );
+}
+
+// A quantity that is too low looks like a sale or an edit, so only a person may raise it.
+#[tokio::test]
+async fn a_bug_that_pushes_too_little_becomes_a_question() {
+    const ADDED: i64 = 65_536;
+    let story = async |seller: &Seller| {
+        stock(seller, &["MUG"]).await;
+        seller.book("adjustment", &["MUG"], ADDED).await;
+        "MUG".to_string()
+    };
+    let run = |bug| Box::pin(audit_story(bug, woocommerce(&["MUG"]), &story));
+    let ((faulty, _, sku), (sound, audited, _)) =
+        tokio::join!(run(Some("quantity-wraps")), run(None));
+    audited.verifies(1);
+    assert_eq!(sound.node().get("/v1/drifts").await["items"], json!([]));
+
+    let node = faulty.node();
+    until_true("a person is asked", async || has_condition(node, "drift_withheld").await).await;
+    let questions = node.get("/v1/drifts").await;
+    let found = ["sku", "shown", "withheld", "if_rejected"].map(|key| &questions["items"][0][key]);
+    assert_eq!(json!(found), json!([sku, UNITS, ADDED, UNITS + ADDED]), "{questions}");
 }
 
 #[tokio::test]
