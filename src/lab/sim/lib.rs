@@ -281,7 +281,7 @@ async fn open(sim: &Sim) {
 }
 
 /// Faults have stopped: everything must come to rest after a while, and all invariants must hold. A drift check then
-/// finds changes that no channel reported in time.
+/// finds changes that no channel reported in time, and the operators answer the open questions.
 async fn come_to_rest(sim: &Sim) {
     sleep(CALM_MIN).await;
     if !settle(sim).await {
@@ -293,6 +293,14 @@ async fn come_to_rest(sim: &Sim) {
             let command = Command::Reconcile { channel: channel.into(), unknown_for: 0 };
             world.commit(at_ms, codec::encode(&command));
         }
+    });
+    if !settle(sim).await {
+        return;
+    }
+    sim.with(|world| {
+        let caused = check::questions(world);
+        world.holds("I8", caused);
+        actors::operators::reject_all(world);
     });
     if settle(sim).await {
         sim.with(check::everything);

@@ -124,6 +124,17 @@ async fn decide(sim: &Sim, dice: &mut Random) {
     }
 }
 
+/// Answers all open questions with "my stock is right", because no edit of a run moves real stock.
+pub(crate) fn reject_all(world: &mut World) {
+    // An answer may end other questions, or renumber them.
+    for _ in 0..world.log.head.state.data().drifts.by_listing().entries().len() {
+        let open = world.log.head.state.data().drifts.by_listing().entries().iter();
+        let Some(drift) = open.map(|(_, drift)| drift.number).min() else { break };
+        let at_ms = world.now;
+        world.commit(at_ms, codec::encode(&Command::Decide { drift, accept: false }));
+    }
+}
+
 /// Waits for some minutes, or until faults stop.
 async fn wait(sim: &Sim, minutes: u64) {
     for _ in 0..minutes {

@@ -105,13 +105,26 @@ fn drifts(world: &mut World) -> Result<(), String> {
     for (_, Notice { time, sku, event }) in notices.iter() {
         let NoticeEvent::Drift { channel, units } = event else { continue };
         world.tally.reach("drift told");
-        let is_late =
-            |sku: &str| world.log.truth.skus.get(sku).is_some_and(|sku| sku.late.is_some());
-        if !is_late(sku) && !parts(sku).into_iter().any(|(part, _)| is_late(part)) {
+        if !may_drift(world, sku) {
             return Err(format!("{channel} is said to have shown {units:+} {sku} at {time}"));
         }
     }
     Ok(())
+}
+
+/// Each open question needs a cause, because its answer would hide the units that it has wrongly kept off sale.
+pub(super) fn questions(world: &World) -> Result<(), String> {
+    let mut open = world.log.head.state.data().drifts.by_listing().entries().iter();
+    match open.find(|(id, _)| !may_drift(world, id.sku.as_str())) {
+        Some((id, drift)) => Err(format!("nothing explains the question about {id:?}: {drift:?}")),
+        None => Ok(()),
+    }
+}
+
+/// Returns true if an edit by hand or a late event has affected a SKU or its parts.
+fn may_drift(world: &World, sku: &str) -> bool {
+    let is_late = |sku: &str| world.log.truth.skus.get(sku).is_some_and(|sku| sku.late.is_some());
+    is_late(sku) || parts(sku).into_iter().any(|(part, _)| is_late(part))
 }
 
 /// Each delivery that was answered 200 has its key in the state, as long as keys are kept.
@@ -192,7 +205,7 @@ fn snapshot(world: &mut World) -> Result<(), String> {
     }
 }
 
-/// Once everything is at rest, every marketplace shows the ledger's quantity.
+/// Once everything is at rest and the questions are answered, every marketplace shows the ledger's quantity.
 fn listings(world: &World) -> Result<(), String> {
     let mut wrong = None;
     for market in &world.markets {

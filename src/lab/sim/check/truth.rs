@@ -137,7 +137,11 @@ impl Truth {
     /// Records a movement of the ledger.
     pub(crate) fn moved(&mut self, movement: &Movement, now: u64) {
         let quantity = movement.quantity;
-        if let (Some(channel), Some(reference)) = (&movement.channel, &movement.reference) {
+        // An accepted edit refers to its change. It is neither an order line nor a client's request.
+        let is_edit = movement.cause.starts_with("edit:");
+        if !is_edit
+            && let (Some(channel), Some(reference)) = (&movement.channel, &movement.reference)
+        {
             let place = (channel.clone(), reference.clone(), movement.sku.clone());
             let line = self.lines.entry(place).or_default();
             match movement.kind {
@@ -154,7 +158,7 @@ impl Truth {
                 return;
             }
         }
-        if matches!(movement.kind, MovementKind::Receipt | MovementKind::Adjustment) {
+        if !is_edit && matches!(movement.kind, MovementKind::Receipt | MovementKind::Adjustment) {
             let moved = (movement.sku.clone(), quantity);
             self.asked.entry(movement.cause.clone()).or_default().push(moved);
         }
