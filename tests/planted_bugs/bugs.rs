@@ -359,8 +359,8 @@ pub(crate) static BUGS: &[Bug] = &[
     Bug {
         breaks: "an accepted drift has its own time",
         file: "src/rules/sync/decisions.rs",
-        right: "occurred: edit.found_at,",
-        wrong: "occurred: None,",
+        right: "self.adjust_to_edit(work, id, edit, adjustment)?;",
+        wrong: "self.adjust_to_edit(work, id, Edit { found_at: None, ..edit }, adjustment)?;",
         caught_by: COUNTS,
     },
     Bug {
@@ -494,15 +494,15 @@ pub(crate) static BUGS: &[Bug] = &[
     Bug {
         breaks: "a decrease stays off sale until it is answered",
         file: "src/stored/sync/drift.rs",
-        right: "withheld: (kept - units).max(0),",
-        wrong: "withheld: (kept - units - 2).max(0),",
+        right: "(kept - units).max(0)",
+        wrong: "(kept - units - 2).max(0)",
         caught_by: state("edits::questions::every_decrease_stays_off_sale_by_default"),
     },
     Bug {
         breaks: "an overwritten sale is no part of an edit",
         file: "src/stored/listing/discrepancy/note.rs",
-        right: "note.earlier_sales -= hidden;",
-        wrong: "let hidden = unseen.max(hidden);",
+        right: "unseen.clamp(0, note.earlier_sales)",
+        wrong: "unseen.max(0)",
         caught_by: state("edits::overwritten_sales_do_not_enlarge_an_edit"),
     },
 ];
