@@ -49,6 +49,8 @@ pub(crate) struct Untold {
     pub(crate) until: Millis,
     /// True for a sale that its channel's quantity shows, because no push has overwritten it.
     pub(crate) is_readable: bool,
+    /// True for a decrease by mistake.
+    pub(crate) is_mistake: bool,
     /// Set for an edit that the hub has not read yet.
     pub(crate) unread: Option<UnreadEdit>,
 }

@@ -63,6 +63,8 @@ pub(crate) struct Offer {
     overwritten: Vec<(Millis, Units)>,
     /// The recent pushes that got no answer, oldest first: the end of each one's excuse, and its quantity.
     unanswered: Vec<(Millis, Units)>,
+    /// True if a raise got no answer, and no push was applied since.
+    pub(crate) has_unanswered_raise: bool,
     /// Set if it has been wrong ever since an audit began.
     pub(crate) audited: Option<AuditedOffer>,
 }
@@ -101,6 +103,7 @@ impl Offer {
 
     pub(crate) fn unanswered(&mut self, at: Millis, quantity: Units, for_ms: Millis) {
         self.unanswered.retain(|(until, _)| at < *until);
+        self.has_unanswered_raise |= quantity - self.held > self.free;
         self.unanswered.push((at + for_ms + SALE_MS, quantity));
         self.changes.iter_mut().for_each(|change| change.is_excused = true);
     }
@@ -335,6 +338,9 @@ impl TrueStock {
         let units = overwritten - untold - offer.hidden_since(at);
         if units > 0 {
             offer.overwritten.push((at, units));
+            // Their orders pass for a decrease that was read just before.
+            let edits = self.untold.of_channel(at, channel);
+            edits.filter(|event| event.is_mistake).for_each(Untold::wait_for_answer);
         }
     }
 

@@ -77,7 +77,7 @@ impl Judge {
 }
 
 impl Untold {
-    const fn wait_for_answer(&mut self) {
+    pub(crate) const fn wait_for_answer(&mut self) {
         (self.excuse, self.until, self.unread) = (Excuse::Undecided, Millis::MAX, None);
     }
 }

@@ -512,7 +512,7 @@ impl Judge {
                 (is_changed && !is_own).then(|| pending(self, &stock, Some(name), now));
             let Some(offer) = stock.offers.get_mut(name) else { continue };
             if let Some(change) = change.as_mut().filter(|_| !offer.changes.is_empty()) {
-                change.follows_increase(before - offer.shown());
+                change.follows_increase(before - offer.shown(), offer.has_unanswered_raise);
             }
             if is_own {
                 offer.free += units;
@@ -548,6 +548,7 @@ impl Judge {
         let Some(offer) = stock.offers.get_mut(channel) else { return };
         let before = offer.shown();
         (offer.free, offer.refused_at, offer.raise_max) = (quantity - offer.held, None, None);
+        offer.has_unanswered_raise = false;
         let (shown, is_raised) = (offer.shown(), offer.shown() > before);
         offer.changes.retain(|change| !change.is_in(shown, 0));
         offer.changes.iter_mut().for_each(|change| change.excuse_by(shown, 0));

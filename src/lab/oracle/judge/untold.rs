@@ -37,6 +37,7 @@ impl Judge {
             since: at,
             until,
             is_readable: matches!(event, StockEvent::Sold { .. }),
+            is_mistake: matches!(event, StockEvent::Lowered { .. }),
             unread: None,
         };
         let of_edit = |leeway, reach, edit| Untold {
