@@ -34,9 +34,7 @@ impl Listing {
         self.push.failed_at = now;
     }
 
-    /// Returns true if a new `target` justifies a retry: it lowers the listing, or is at least
-    /// twice or at most half the refused target. A permanently deleted listing thus costs few
-    /// calls.
+    /// Returns true if a new `target` justifies a retry: it lowers the listing, or is below the refused target or at least twice it.
     #[must_use]
     pub fn is_worth_a_try(&self, target: i64) -> bool {
         let is_worth = |refused: i64| {
@@ -44,8 +42,8 @@ impl Listing {
                 .range
                 .shown()
                 .is_some_and(|shown| target < shown + self.range.open().restocked);
-            let is_far = target.min(refused).saturating_mul(2) <= target.max(refused);
-            target != refused && (is_lowering || is_far)
+            let is_far = refused.saturating_mul(2) <= target;
+            target != refused && (is_lowering || is_far || target < refused)
         };
         self.push.error().is_some() && self.push.refused.is_none_or(is_worth)
     }
