@@ -104,6 +104,12 @@ impl AcceptedPush {
         shown > before + units / 2
     }
 
+    /// Returns true if a sale waits, and the listing's own orders since the last reading may have decided the push.
+    fn has_news(&self, listing: &Listing) -> bool {
+        let orders = listing.range.since_request();
+        self.is_awaited && orders.sold + orders.restocked != self.moved
+    }
+
     fn is_in_flight(&self, listing: &Listing) -> bool {
         listing.push.in_flight().is_some_and(|push| push.revision == self.revision)
     }
@@ -292,7 +298,9 @@ impl<A: ClusterView> Pusher<A> {
             let listing = state.data().listing(&self.channel.name, &one.row.place.sku);
             let listing = listing.filter(|listing| one.is_in_flight(listing));
             listing.filter(|listing| self.is_awaited(state, one, listing)).is_some_and(|listing| {
-                one.since.elapsed() >= self.sale_waits() || self.may_presume(state, one, &listing)
+                one.since.elapsed() >= self.sale_waits()
+                    || one.has_news(&listing)
+                    || self.may_presume(state, one, &listing)
             }) && !self.retries.rests(&one.row.place.sku)
         })
     }
@@ -446,6 +454,9 @@ impl<A: ClusterView> Pusher<A> {
                 let Some(listing) = listing.filter(|listing| one.is_in_flight(listing)) else {
                     continue;
                 };
+                if one.has_news(&listing) {
+                    one.next = one.next.min(now.max(one.since + READ_INTERVAL_MIN));
+                }
                 // The last reading before the push may already include sales that were reported after the intent.
                 one.without = listing.shown_min().unwrap_or(one.row.from).min(one.row.from);
                 one.moved =

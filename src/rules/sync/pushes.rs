@@ -80,9 +80,8 @@ impl Engine {
                 || is_outdated
                 || may_be_fed && self.is_read_too_long_ago(&id.sku, &listing);
             // A single call compares the old quantity by itself, so a guess from open orders is enough. If the guess
-            // needs no push, or a push was lost, the listing is read. A forced push uses any guess, also after a
-            // lost push that has been read.
-            let guess = guess_shown(&listing, stale, shows_on_hand, listing.push.must_push())
+            // needs no push, the listing is read. A forced push uses any guess.
+            let guess = guess_shown(&listing, stale, shows_on_hand)
                 .filter(|guess| *guess != quantity || listing.push.must_push())
                 // In shadow mode, no call checks the guess.
                 .filter(|_| !fed && !is_outdated && !shadow);
@@ -118,7 +117,7 @@ impl Engine {
     /// Returns true if the push that follows a lagging reading can start from the quantity that the open units predict.
     fn pushes_after_lag(&self, channel: &Channel, listing: &Listing) -> bool {
         listing.push.in_flight().is_none()
-            && listing.by_orders_after_lag().is_some()
+            && listing.by_orders().is_some()
             && !channel.definition.shadow
             && !channel.definition.shows_on_hand()
             && !self.data.is_outdated(listing)
@@ -426,17 +425,12 @@ impl Engine {
     }
 }
 
-/// The quantity that a listing shows if its channel has counted all known orders. A push `is_forced` after a lagging reading.
-fn guess_shown(
-    listing: &Listing,
-    change: PendingChange,
-    shows_on_hand: bool,
-    is_forced: bool,
-) -> Option<i64> {
+/// The quantity that a listing shows if its channel has counted all known orders.
+fn guess_shown(listing: &Listing, change: PendingChange, shows_on_hand: bool) -> Option<i64> {
     if !shows_on_hand {
-        return if is_forced { listing.by_orders_after_lag() } else { listing.by_orders() };
+        return listing.by_orders();
     }
-    listing.by_orders()?;
+    listing.by_orders().filter(|_| listing.range.unanswered().is_none())?;
     // A channel that shows stock on hand shows its last reading until it learns of a movement.
     let was_read = listing.range.observed().is_some_and(|(_, at)| at > change.since);
     if was_read { listing.range.shown() } else { None }

@@ -274,12 +274,6 @@ impl Listing {
     /// no order has arrived since it was known, or if anything else is uncertain.
     #[must_use]
     pub fn by_orders(&self) -> Option<i64> {
-        self.by_orders_after_lag().filter(|_| self.range.unanswered.is_none())
-    }
-
-    /// The same after a lagging reading, which tells nothing new about a lost push that was read before.
-    #[must_use]
-    pub fn by_orders_after_lag(&self) -> Option<i64> {
         if self.range.may_have_drafts() {
             return None;
         }
