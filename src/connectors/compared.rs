@@ -103,12 +103,14 @@ pub(crate) fn adapt(row: &QuantityRow, shown: i64) -> QuantityRow {
 /// Adapts a row to the quantity that its listing shows. Otherwise a SKU that sells every second could never be set.
 ///
 /// If the listing shows less than expected, units were sold that are not reported yet, and the new quantity is lowered by as
-/// many. If it shows more, a relative row keeps the surplus, which may be an unreported edit. Any other quantity stays.
+/// many. If it shows more, a relative row keeps the surplus, which may be an unreported edit. A raise never adds to that, because
+/// a person may have typed the same delivery. Any other quantity stays.
 #[must_use]
 pub fn followed(row: &QuantityRow, shown: i64) -> QuantityRow {
     let sold = row.from.saturating_sub(shown);
     let follows = sold > 0 || row.is_relative && row.quantity > 0;
     let quantity = if follows { row.quantity.saturating_sub(sold).max(0) } else { row.quantity };
+    let quantity = quantity.min(row.quantity.max(shown));
     // A reading of 0 may hide a debt, and a push of 0 must end all sales.
     let is_relative = row.is_relative && shown > 0 && quantity > 0;
     QuantityRow { quantity, from: shown, place: row.place.clone(), is_relative }
@@ -193,5 +195,12 @@ mod tests {
             (from, quantity)
         };
         assert_eq!([5, 4, 1, 7].map(of), [(5, 3), (4, 2), (1, 0), (7, 3)]);
+    }
+
+    // A person may have typed the delivery that the raise is for.
+    #[test]
+    fn a_raise_does_not_add_to_a_surplus() {
+        let raise = QuantityRow { is_relative: true, ..row(50, 70) };
+        assert_eq!([49, 60, 75].map(|shown| followed(&raise, shown).quantity), [69, 70, 75]);
     }
 }

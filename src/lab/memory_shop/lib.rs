@@ -102,7 +102,7 @@ impl MemoryShop {
             return (revision, Settled::Observed(read));
         }
         let gone = if is_relative { from - read } else { (from - read).max(0) };
-        let difference = (quantity - gone).max(0) - read;
+        let difference = (quantity - gone).min(quantity.max(read)).max(0) - read;
         let read = if is_relative { self.shows(sku) } else { read };
         let written = read + difference;
         self.set(sku, written);

@@ -31,11 +31,13 @@ impl Data {
             .map_or(level, |policy| policy.shown_of(id.channel(), level, listing.velocity.buffer).1)
     }
 
-    /// The change of safety stock that goes with an edit of `units`. `None` if the edit implies no single level.
+    /// The change of safety stock that goes with an edit of `units`, after earlier ones that imply a change of the stock by
+    /// `standing`. `None` if the edit implies no single level.
     pub(super) fn safety_stock_change(
         &self,
         id: &ListingId,
         listing: &Listing,
+        standing: i64,
         units: i64,
     ) -> Option<i64> {
         let (sku, channel) = (id.sku.as_str(), self.channels.get(id.channel())?);
@@ -44,7 +46,8 @@ impl Data {
             return None;
         }
         let shown = |level: i64| self.shown_at_level(id, listing, level);
-        let before = self.saleable(sku, id.channel(), channel.sources_of(listing)).max(0);
+        let saleable = self.saleable(sku, id.channel(), channel.sources_of(listing));
+        let before = (saleable.max(0) + standing).max(0);
         let after = before.saturating_add(units).max(0);
         if shown(after) - shown(before) == after - before {
             return Some(0);
@@ -68,13 +71,13 @@ impl Data {
         let (sku, sources) = (id.sku.as_str(), self.sources_at(id, listing));
         let Some(shown) = found.note.shown.filter(|_| !self.is_split(sku)) else { return };
         let standing = earlier.kept - earlier.withheld;
-        let moved = if standing == 0 { 0 } else { earlier.offset };
+        let standing = if standing == 0 { 0 } else { standing + earlier.offset };
         let exposures = &mut Exposures::default();
         let held = |part: &str, at: &str| self.held_at(part, at, exposures);
         let free =
             self.saleable_less(sku, id.channel(), sources, held) + self.withheld_of_stock(id);
         // The quantity that the ledger and the listing's own edits would have it show.
-        let own = self.shown_at_level(id, listing, (free + standing + moved).max(0));
+        let own = self.shown_at_level(id, listing, (free + standing).max(0));
         let (target, expected) = (own + listing.held(), shown - found.units);
         found.note.is_capped = own == self.shown_at_level(id, listing, LEVEL_MAX);
         found.note.lowered = (target - expected.max(0)).max(0);
@@ -82,39 +85,47 @@ impl Data {
             // A lowering is due, and an app may have copied its sale first.
             found.note.overlap = found.note.overlap.max(Overlap::Busy);
         }
-        let units = standing + found.units;
         let withheld = self.withheld_of_stock(id) - self.withheld(&id.key, sku);
-        if found.units > 0 && shown == target - withheld && self.is_raise_due(id)
-            || shown == target && self.is_counted_elsewhere(id, shown)
-        {
-            // The ledger has this number already, and its push was still to come.
+        let awaited = self.sum_of_others(id, |other| other.missing() + other.doubtful());
+        // The units of a raise that was still to come.
+        let due = (found.note.lowered - withheld - awaited - listing.doubtful()).max(0);
+        let due = if found.units > 0 && listing.missing() == 0 { due } else { 0 };
+        if found.units == due || shown == target && self.is_counted_elsewhere(id, shown) {
+            // The ledger has this number already.
             (found.note.offset, found.note.lowered) = (-found.units, 0);
         } else if shown <= 0 && found.units < 0 && self.kits.components(sku).is_none() {
             // Other available units stay, because their orders may be on their way.
-            let available = self.available_in(sku, sources).max(0);
+            let available = (self.available_in(sku, sources).max(0) + standing).max(0);
             let unshown = available - self.shown_at_level(id, listing, available);
-            let others = self.same_stock(id).into_iter().filter(|other| other != id);
-            let unpaid: i64 =
-                others.filter_map(|other| Some(self.listing_at(&other)?.range.unpaid())).sum();
-            let left = available + units - found.note.lowered.min(withheld);
-            found.note.offset = -(unshown + unpaid).min(left).max(0) - moved;
-        } else if let Some(change) = self.safety_stock_change(id, listing, units) {
+            let unpaid = self.sum_of_others(id, |other| other.range.unpaid());
+            let left = available + found.units - found.note.lowered.min(withheld);
+            found.note.offset = -(unshown + unpaid).min(left).max(0);
+        } else {
+            // The raise may be that of an accepted number, and two numbers must not add up. A reported write has an exact size.
+            let was_counted = |listing: &Listing| i64::from(listing.discrepancy.counted.is_some());
+            let follows_count = was_counted(listing) + self.sum_of_others(id, was_counted) > 0;
+            let due = if follows_count && !found.note.is_kept { due } else { 0 };
+            let units = found.units - due;
+            if units < 0 && due > 0 {
+                found.note.overlap = found.note.overlap.max(Overlap::Busy);
+            }
             // Units that were oversold before the reading are not deducted again.
-            let debt = if units > 0 { (expected.min(0) - free).max(0) } else { 0 };
-            found.note.offset += change + debt - moved;
+            let debt =
+                if standing + units > 0 { (expected.min(0) - free - standing).max(0) } else { 0 };
+            let change = self.safety_stock_change(id, listing, standing, units);
+            found.note.offset += change.map_or(0, |change| change + debt) - due;
+            found.note.lowered -= due;
         }
     }
 
-    /// Returns true if no order is awaited for the stock of a listing, so that only a push keeps it below its target.
-    fn is_raise_due(&self, id: &ListingId) -> bool {
-        let mut others = self.same_stock(id).into_iter().filter_map(|id| self.listing_at(&id));
-        others.all(|other| other.missing() == 0)
+    /// The sum over the other listings that show the same stock.
+    fn sum_of_others(&self, id: &ListingId, units_of: impl Fn(&Listing) -> i64) -> i64 {
+        let others = self.same_stock(id).into_iter().filter(|other| other != id);
+        others.filter_map(|other| self.listing_at(&other)).map(|other| units_of(&other)).sum()
     }
 
     /// Returns true if the same number in another listing has just become a count.
     pub(super) fn is_counted_elsewhere(&self, id: &ListingId, shown: i64) -> bool {
-        let others = self.same_stock(id).into_iter().filter(|other| other != id);
-        let mut notes = others.filter_map(|other| self.listing_at(&other));
-        notes.any(|other| other.was_counted_as(shown, self.now))
+        self.sum_of_others(id, |other| other.was_counted_as(shown, self.now).into()) > 0
     }
 }

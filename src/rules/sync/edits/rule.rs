@@ -43,7 +43,7 @@ impl Engine {
     ) -> Option<AskReason> {
         let data = &self.data;
         let is_whole = data.sources_at(id, listing).len() == 1
-            && data.safety_stock_change(id, listing, edit.units).is_some();
+            && data.safety_stock_change(id, listing, 0, edit.units).is_some();
         if edit.is_implausible() {
             Some(AskReason::Implausible)
         } else if edit.kept < 0 {

@@ -767,6 +767,23 @@ fn a_sale_during_the_push_that_finds_an_edit_hides_nothing() {
     assert_eq!(shops.available(), 539);
 }
 
+// The push of the accepted 120 finds the 125. Added to that raise, its surplus would offer 145.
+#[test]
+fn a_number_that_is_typed_before_an_answer_replaces_it() {
+    for (typed, shop) in [(125, 0), (110, 0), (125, 1)] {
+        let mut shops = Shops::with(Ask, 1, 100);
+        shops.edit(0, 120);
+        shops.overwrite(shop, typed);
+        shops.decide(true);
+        shops.sync();
+        assert!(shops.shown().iter().all(|shown| *shown <= typed.max(120)), "{typed}, {shop}");
+        shops.rest();
+        let drift = shops.node.state.data().drifts.last();
+        shops.node.apply(Command::Decide { drift, accept: true });
+        assert_eq!(shops.available(), typed, "{shop}");
+    }
+}
+
 impl Shops {
     /// Lets something happen in the first shop between the reading and the writing of its next push.
     fn during_push(&mut self, happen: impl FnOnce(&mut Self)) {
