@@ -215,6 +215,7 @@ impl Engine {
         match fact {
             Fact::Dead { .. } | Fact::Escrow(_) | Fact::ReasonOmitted { .. } => Ok(()),
             Fact::Image { order, version, whole, lines, traits } => {
+                self.compare_clocks(cause, *version);
                 self.end_hold(work, cause.channel, order, *version, lines);
                 self.image(work, cause, (order, *version, *whole), lines, traits.as_deref())
             }
@@ -276,6 +277,15 @@ impl Engine {
                 .map(|()| self.record_erp_locations(work, channel, fact)),
             Fact::Mirror(fact) => Ok(self.mirror_fact(work, (channel, cause.delivery), fact)?),
             Fact::Catalogue(fact) => Ok(self.catalogue_fact(work, cause.channel, fact)?),
+        }
+    }
+
+    fn compare_clocks(&mut self, cause: Cause<'_>, version: Millis) {
+        let clock = self.data.channels.get(cause.channel).map(|channel| channel.clock);
+        if let Some(clock) = clock.and_then(|clock| clock.after(version, cause.received))
+            && let Some(channel) = self.data.channel_mut(cause.channel)
+        {
+            channel.clock = clock;
         }
     }
 

@@ -378,6 +378,7 @@ impl Engine {
         let shows_on_hand = channel_state.definition.shows_on_hand();
         let is_placed = movement.kind == MovementKind::Sale;
         let at = movement.ordered_at.filter(|_| is_placed).or(movement.occurred);
+        let at = self.data.own_time(channel, at);
         let moved = self.moved_by(channel, movement);
         let paced =
             if movement.kind == MovementKind::Sale { paced(movement, &moved) } else { None };

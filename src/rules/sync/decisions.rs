@@ -60,9 +60,7 @@ impl Engine {
         let drifts = self.data.drifts.by_listing.entries();
         let found = drifts.iter().find(|(_, drift)| drift.number == number);
         let Some(id) = found.map(|(id, _)| id.clone()) else {
-            let reason =
-                "there is no such drift: it was decided on, or has changed since; list them again";
-            return Reply::Rejected(reason.into());
+            return Reply::Rejected(types::errors::ErrorCode::DriftOutdated.text().into());
         };
         self.decide_on(work, &id, accept)
     }

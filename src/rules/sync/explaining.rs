@@ -39,6 +39,11 @@ impl Data {
         (connection.opening_change == Some(count.index)).then_some(opening)
     }
 
+    /// A time of a channel by the cluster's clock.
+    pub(crate) fn own_time(&self, channel: &str, at: Option<Millis>) -> Option<Millis> {
+        at.zip(self.channels.get(channel)).map(|(at, channel)| channel.clock.correct(at))
+    }
+
     /// Returns true if a person has counted all stock of a listing since a time. `counted` is a level that is being counted.
     pub(super) fn is_counted_since(
         &self,
@@ -79,8 +84,9 @@ impl Engine {
             return;
         };
         if self.replays_cancelled(channel) {
+            let at = self.data.own_time(channel, movement.ordered_at.or(movement.occurred));
             for units in [-size, size] {
-                self.record_own_move(id, units, movement.ordered_at.or(movement.occurred));
+                self.record_own_move(id, units, at);
             }
         } else {
             self.change_listing(id, |listing| listing.count_listed(size));
@@ -104,7 +110,7 @@ impl Engine {
         let channel_state = channel_state
             .filter(|channel| channel.definition.pushes && !channel.is_before(occurred));
         let Some(lag) = channel_state.and_then(late_by) else { return };
-        let placed = movement.ordered_at.unwrap_or(0);
+        let placed = self.data.own_time(channel, movement.ordered_at).unwrap_or(0);
         for (id, units) in self.moved_by(channel, movement) {
             let edit = self.data.settled_edit(&id);
             let explains = self.change_listing(&id, |listing| {

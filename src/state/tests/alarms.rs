@@ -290,6 +290,28 @@ fn a_sale_that_is_first_listed_as_shipped_is_no_edit() {
     }
 }
 
+// The order looks later than the reading that found its unit missing, and the push might have overwritten it.
+#[test]
+fn a_clock_that_is_ahead_causes_no_question() {
+    for ahead in [500, 8_000, 90_000] {
+        let mut world = World::new("amazon", 1);
+        for late in [600, 100_000] {
+            world.happens(Event::Adjust(-1));
+            let sale = world.shop.sell(&world.sku, 1, world.node.now + ahead);
+            world.sync();
+            world.node.now += late / 2;
+            world.happens(Event::Adjust(-1));
+            world.sync();
+            world.node.now += late / 2 - 100;
+            world.node.deliver(SHOP, vec![sale]);
+            world.sync();
+        }
+        world.rest();
+        world.assert_no_alarm();
+        assert_eq!(world.shop.shows(&world.sku), OPENING - 6, "{ahead}");
+    }
+}
+
 // The order never moves stock, so it explains none of the units that the push of the breakage found missing.
 #[test]
 fn a_cancellation_may_overtake_its_sale() {

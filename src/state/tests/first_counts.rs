@@ -299,7 +299,7 @@ fn an_old_shipped_order_adds_only_its_new_returns() {
         (format!("{refund}; deliver a 2 | {order} | {refund} | {shipped}"), 21),
     ] {
         let node = play(&format!(
-            "connect a; claim a 1; map MUG a; sync a MUG 20; receipt MUG 1; file count MUG 20; opened a shop; live a; wait 1s; \
+            "connect a; claim a 1; map MUG a; sync a MUG 20; receipt MUG 1; file count MUG 20; opened a shop; live a; wait 3s; \
              deliver a 1 | {facts}; sync a MUG {units}"
         ));
         assert_eq!((available(&node), target(&node, "a")), (units, units), "{facts}");

@@ -9,11 +9,13 @@
 //!
 //! | module | holds |
 //! | --- | --- |
+//! | `clock` | how far a channel's clock is ahead |
 //! | `connections` | stored settings and encrypted credentials |
 //! | `sources` | the locations from which listings sell |
 //! | `webhook_route` | the addresses that receive webhooks |
 //! | `erasures` | requests to erase buyers' data |
 
+pub mod clock;
 pub mod connections;
 pub mod erasures;
 pub mod sources;
@@ -154,6 +156,9 @@ pub struct Channel {
     /// The time of the newest reading that became a count. Later orders need not be compared with any.
     #[serde(with = "formats::since_6")]
     pub counted_at: Millis,
+    /// How far its clock is ahead.
+    #[serde(with = "formats::since_6")]
+    pub clock: clock::ClockLead,
 }
 
 /// The places from which a channel sells, such as a warehouse and a shop. In the ledger they are locations.
@@ -242,6 +247,7 @@ impl Channel {
             lacks_orders: false,
             polled_through: 0,
             counted_at: 0,
+            clock: clock::ClockLead::default(),
         }
     }
 

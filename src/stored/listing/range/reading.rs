@@ -8,7 +8,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::limits::CLOCK_AHEAD_MS;
-use crate::listing::{LatePushRange, Listing, Unanswered};
+use crate::listing::{LatePushRange, Listing, Overlap, Unanswered};
 use crate::{Millis, Stamp, limits};
 
 /// Open units: sales and restocks that the last known quantity may or may not include.
@@ -86,10 +86,12 @@ impl Listing {
     pub fn moved(&mut self, units: i64, at: Option<Millis>, now: Millis) -> i64 {
         let (since, is_crossed) = self.record_order(units, at, now);
         self.count_ordered(-units);
+        let surplus = self.discrepancy.unexplained().surplus();
+        let is_exact = surplus.is_some_and(|found| found.note.overlap != Overlap::Inexact);
         let mut rest = self.discrepancy.unexplained_mut().explain_since(since, units);
         if units > 0 {
             // A reading has shown a part of the restock.
-            self.range.is_restock_certain |= rest != units && rest > 0;
+            self.range.is_restock_certain |= is_exact && rest != units && rest > 0;
             self.range.is_restock_certain &= !is_crossed;
         }
         self.range.is_crossed |= is_crossed && rest != 0;

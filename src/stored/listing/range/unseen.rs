@@ -108,6 +108,7 @@ impl Listing {
             .set(of_others + left.max(0) - self.range.open.sold, self.range.unseen.since);
         // The order may have passed for a hidden part of a surplus.
         self.discrepancy.mark_overlap(Overlap::Inexact, 0);
+        self.discrepancy.earlier_sales = (self.discrepancy.earlier_sales - units).max(0);
         if self.range.shown.is_some() {
             self.discrepancy.unexplained_mut().find(left.min(0), now, terms.timeout_ms);
         }
