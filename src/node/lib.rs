@@ -16,6 +16,7 @@
 //! | the members, and what each knows of the others | [`members`] |
 //! | **quantities go out** | |
 //! | chooses the next listings, keeps to limits, tries again | [`push`] |
+//! | reports a changed default location in the config file | [`place_in_file`] |
 //! | **others ask** | |
 //! | topics, their endpoints, and the messages that orders publish | [`queue`] |
 //! | reservations from this node's quotas | [`escrow`] |
@@ -50,6 +51,7 @@ pub mod leader;
 pub mod listen;
 pub mod members;
 pub mod metrics;
+pub mod place_in_file;
 pub mod planted;
 pub mod poll;
 pub mod push;

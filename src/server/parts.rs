@@ -22,6 +22,7 @@ use node::inbox::accept::Intake;
 use node::leader::chores;
 use node::leader::velocity;
 use node::listen::Listener;
+use node::place_in_file;
 use node::queue::endpoint::{self, Endpoint};
 use node::replica::cluster_view::ClusterView as _;
 use node::replica::lull::Lull;
@@ -366,6 +367,8 @@ impl NodeParts {
                 let announce =
                     webhook::announce::run(channel.clone(), urls, member.clone(), metrics);
                 task::spawn_in(tasks, stop().run_until_cancelled_owned(Box::pin(announce)));
+                let place = place_in_file::run(channel.clone(), node, member.clone());
+                task::spawn_in(tasks, stop().run_until_cancelled_owned(Box::pin(place)));
             }
             PartName::Endpoint(name) => {
                 let endpoint_config =

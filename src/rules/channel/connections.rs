@@ -19,8 +19,8 @@ use crate::machine::{Engine, Work};
 use crate::notices::NoticeEvent;
 
 pub use stored::channel::connections::{
-    ChannelWatch, Connection, ConnectionEvent, Connections, Draft, NewConnection, Sealed,
-    SealedSettings, Stage, SubscriptionCheck,
+    ChannelWatch, Connection, ConnectionEvent, Connections, Draft, NewConnection, PlaceInFile,
+    Sealed, SealedSettings, Stage, SubscriptionCheck,
 };
 
 impl Engine {
@@ -57,6 +57,7 @@ impl Engine {
             ConnectionEvent::Opened => self.open_connection(work, channel, None),
             ConnectionEvent::OpenedByShop(id) => self.open_connection(work, channel, Some(id)),
             ConnectionEvent::Test(name, step) => return self.test_push(work, channel, &name, step),
+            ConnectionEvent::Moved(in_file) => self.follow_file(work, channel, in_file),
             ConnectionEvent::Subscribed { check, made } => {
                 notices = self.subscribed(work, channel, check, &made);
             }

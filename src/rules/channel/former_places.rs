@@ -8,6 +8,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::channel::Channel;
+use crate::channel::connections::PlaceInFile;
 use crate::command::ListingSpec;
 use crate::links::names::NameSource;
 use crate::listing::ListingId;
@@ -24,17 +25,36 @@ fn is_at(spec: &ListingSpec, place: &str) -> bool {
     spec.settings.get(PLACE_KEY).is_some_and(|named| is_same_place(named, place))
 }
 
+fn is_pushed(channel: &Channel) -> bool {
+    channel.definition.receives_pushes() && channel.sells()
+}
+
 /// The default place of a shop, if quantities were pushed there.
 pub(super) fn pushed_place(channel: &Channel) -> Option<String> {
-    let is_pushed = channel.definition.receives_pushes() && channel.sells();
-    channel.own_place().filter(|_| is_pushed).map(String::from)
+    channel.own_place().filter(|_| is_pushed(channel)).map(String::from)
 }
 
 impl Engine {
-    /// Begins to empty `former`, unless it is still the channel's default place.
+    /// Adopts the default place in the config file of a channel's owner, and begins to empty the former one.
+    pub(super) fn follow_file(&mut self, work: &mut Work, name: &str, in_file: PlaceInFile) {
+        let PlaceInFile { node, place, base_url } = in_file;
+        let Some(channel) = self.data.channels_mut().get_mut(name) else { return };
+        if channel.owner.is_none_or(|owner| owner.node != node) {
+            return;
+        }
+        // The former place means nothing in another shop.
+        let is_same_shop = channel.definition.settings.get("base_url") == Some(&base_url);
+        let must_empty = is_same_shop && is_pushed(channel);
+        let former = if must_empty { channel.places.pushed_to.take() } else { None };
+        channel.definition.settings.insert(PLACE_KEY.into(), place);
+        self.leave_place(work, name, former);
+    }
+
+    /// Records the channel's default place. Begins to empty `former`, unless that is the same place.
     pub(super) fn leave_place(&mut self, work: &mut Work, name: &str, former: Option<String>) {
-        let channel = self.data.channels_mut().get_mut(name);
-        let Some((channel, former)) = channel.zip(former) else { return };
+        let Some(channel) = self.data.channels_mut().get_mut(name) else { return };
+        channel.places.pushed_to = channel.own_place().map(String::from);
+        let Some(former) = former else { return };
         let own = channel.own_place().filter(|own| !is_same_place(own, &former));
         let Some(own) = own.map(String::from) else { return };
         channel.places.former.retain(|place| !is_same_place(place, &own));

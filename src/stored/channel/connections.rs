@@ -18,7 +18,7 @@ use crate::links::catalogue::LinkMode;
 use crate::listing::TestStep;
 use crate::stock::Stock;
 use crate::sync::checkout::protection::CheckoutProtection;
-use crate::{Amount, Id, Key, Millis};
+use crate::{Amount, Id, Key, Millis, NodeId};
 
 /// The connections, and what belongs to them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -196,6 +196,19 @@ pub enum ConnectionEvent {
     OpenedByShop(u64),
     /// The test of a listing, by its name, takes a step.
     Test(String, TestStep),
+    /// A node's config file names another default place.
+    Moved(PlaceInFile),
+}
+
+/// The default place of a channel in a node's config file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlaceInFile {
+    /// The node. Its file counts only while it owns the channel.
+    pub node: NodeId,
+    /// The file's `api.location_id`.
+    pub place: String,
+    /// The file's `api.base_url`.
+    pub base_url: String,
 }
 
 impl Connections {

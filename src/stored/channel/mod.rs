@@ -177,6 +177,10 @@ pub struct Places {
     /// Former default places, until each listing has a leaving one there that sets the quantity to 0.
     #[serde(with = "formats::since_6")]
     pub former: BTreeSet<String>,
+    /// The default place that quantities go to. The definition does not tell: a `PUT` changes only that, and earlier releases
+    /// left it as it was when a config file changed. `None` if it is unknown.
+    #[serde(with = "formats::since_6")]
+    pub pushed_to: Option<String>,
 }
 
 impl Places {
@@ -226,6 +230,7 @@ impl Channel {
     #[must_use]
     pub fn new(definition: Definition, since: Millis) -> Self {
         let spent = Spent { day: 0, calls: 0, day_begins_ms: 0 };
+        let pushed_to = definition.settings.get("location_id").cloned();
         Self {
             definition,
             owner: None,
@@ -238,7 +243,7 @@ impl Channel {
             reading: None,
             reconciled: since,
             pushed: None,
-            places: Places::default(),
+            places: Places { pushed_to, ..Places::default() },
             second_writer: SecondWriter::default(),
             retired: Retired::default(),
             erp: ErpChannel::default(),

@@ -280,3 +280,33 @@ async fn a_former_default_location_is_set_to_zero() {
     shows([0, 8]).await;
     assert_eq!(node.get("/v1/stock/MUG").await["available"], 8);
 }
+
+// Pushes follow the file at once, and the cluster would never learn of the change.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_former_default_location_of_a_config_file_is_set_to_zero() {
+    let mut market = Connected::start(ShopKind::Shopify, ["MUG", "MUG@2"], [0, 5]).await;
+    // A listing that names no location follows the default one.
+    let id = format!("gid://shopify/InventoryItem/{LISTING}");
+    let listings = json!({ "listings": [{ "sku": "MUG", "channel": "shop", "id": id }] });
+    let found = json!({ "id": "found", "kind": "adjustment", "sku": "MUG", "quantity": 5 });
+    let movements = json!({ "movements": [found] });
+    for (path, body) in [("/v1/listings", listings), ("/v1/movements", movements)] {
+        let response = market.node().post(path, &body).await;
+        assert_eq!(response.status, 200, "{}", response.text());
+    }
+    market.shows([5, 5]).await;
+
+    let former = format!("Location/{}\"", market.shop.options().location_id);
+    let node = &mut market.cluster.nodes[0];
+    node.stop().await;
+    assert!(node.more.contains(&former), "{}", node.more);
+    node.more = node.more.replace(&former, "Location/2\"");
+    node.start().await;
+    market.shows([0, 5]).await;
+
+    let receipt = json!({ "id": "more", "kind": "receipt", "sku": "MUG", "quantity": 2 });
+    let response = market.node().post("/v1/movements", &json!({ "movements": [receipt] })).await;
+    assert_eq!(response.status, 200, "{}", response.text());
+    market.shows([0, 7]).await;
+    market.shutdown().await;
+}
