@@ -72,6 +72,13 @@ pub(super) fn list(found: &mut Findings, data: &Data) {
     }
 }
 
+/// The condition of the question about a listing.
+pub(crate) fn drift_condition(data: &Data, id: &ListingId) -> Option<Condition> {
+    let drift = data.drifts.by_listing().get(id)?;
+    let condition = condition(data, code_of(data, id), details(data, id)?);
+    Some(condition.keyed(drift.number).since(drift.since))
+}
+
 fn code_of(data: &Data, ListingId { key, sku }: &ListingId) -> Code {
     match key.location() {
         Some(_) => Code::ErpDrift,

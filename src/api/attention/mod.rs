@@ -50,6 +50,7 @@ use crate::http::extract::{Json, Query};
 use crate::http::route::{Route, routes};
 use crate::{AdminApi, Problem, audits};
 pub(crate) use cut_off::{channel_faults, channels_lacking_orders};
+pub(crate) use drifts::drift_condition;
 use findings::Findings;
 use model::attention::{AttentionItem, AttentionList, AttentionQuery, TestMessage};
 pub(crate) use notify::try_mail;

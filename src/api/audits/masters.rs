@@ -10,13 +10,14 @@ use state::channel::Channel;
 use state::locations::Manager;
 use state::{Data, Id, State};
 
+use super::withheld;
 use crate::attention::channel_faults;
 use crate::attention::items::named;
 use crate::{AdminApi, feeds};
 use model::conditions::{Code, Condition};
 
 /// The differing levels whose listings are counted one by one. Beyond that, no listing counts as verified.
-const TRACED_MAX: usize = 1_000;
+pub(super) const TRACED_MAX: usize = 1_000;
 
 /// The reason why the ledger may lack a master's current numbers.
 #[derive(Clone, Copy)]
@@ -138,23 +139,25 @@ fn of_feed(data: &Data, name: &str, feed: &StockFeed) -> Option<DoubtedMaster> {
     Some(DoubtedMaster { master: Manager::Feed(name.into()), doubt, error })
 }
 
-/// The listings that sell a level which differs from its master's, by channel; `None` if there are too many such levels.
+/// The listings that sell a level which differs from its master's, or has [withheld] units, by channel; `None` if there are too
+/// many such levels.
 pub(super) fn differing_listings(data: &Data) -> Option<BTreeMap<String, BTreeSet<Id>>> {
     let levels = data.audits.ledger.open().filter_map(|(subject, _)| match subject {
-        FindingSubject::Master(sku, location) => Some((sku, location)),
+        FindingSubject::Master(sku, location) => Some((sku.to_string(), location.to_string())),
         _ => None,
     });
-    let levels: Vec<_> = levels.take(TRACED_MAX + 1).collect();
+    let levels: Vec<(String, String)> =
+        levels.chain(withheld::levels(data)).take(TRACED_MAX + 1).collect();
     if levels.len() > TRACED_MAX {
         return None;
     }
     let mut listings = BTreeMap::<String, BTreeSet<Id>>::new();
     for (part, location) in levels {
-        let kits = data.kits.containing(part).into_iter().map(Id::from);
-        for sku in kits.chain([part.clone()]) {
+        let kits = data.kits.containing(&part).into_iter().map(Id::from);
+        for sku in kits.chain([Id::from(part.as_str())]) {
             let Some(stock) = data.stock.get(sku.as_str()) else { continue };
             for (key, listing) in stock.listings.packed() {
-                if data.sources_of(&key, &listing).iter().any(|at| at == location.as_str()) {
+                if data.sources_of(&key, &listing).iter().any(|at| *at == location) {
                     listings.entry(key.channel().into()).or_default().insert(key.name(&sku));
                 }
             }

@@ -7,12 +7,14 @@
 //! | `ledger` | the audit of the ledger's own levels |
 //! | `masters` | the listings that the master of their stock does not confirm |
 //! | `feeds` | the levels that differ from their feed |
+//! | `withheld` | the questions that keep many units off sale |
 
 pub(crate) mod conditions;
 mod feeds;
 pub(crate) mod ledger;
 mod masters;
 pub(crate) mod overview;
+mod withheld;
 
 use axum::extract::State;
 use state::Command;
@@ -93,7 +95,8 @@ async fn findings(
     let (first, views) =
         (cursor.map_err(|_| view::no_cursor())?.unwrap_or(0), selected(&admin, &query)?);
     let page = admin.read_state(move |frozen, _| {
-        let errors: Vec<_> = views.iter().flat_map(conditions::shortcomings).collect();
+        let mut errors: Vec<_> = views.iter().flat_map(conditions::shortcomings).collect();
+        errors.extend(withheld::conditions(&frozen.data));
         let mut found: Vec<_> = views.iter().flat_map(conditions::located).collect();
         found.sort_by_cached_key(|finding| {
             (finding.finding.is_repaired, finding.code().spec().severity)

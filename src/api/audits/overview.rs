@@ -40,7 +40,7 @@ pub(crate) struct AuditView {
     known_listings: u64,
     /// True if the channel's orders cannot be read or recorded. Its targets may then include sold units.
     pub(super) lacks_orders: bool,
-    /// The names of the listings whose stock differs from its master's; `None` if that is unknown.
+    /// The names of the listings whose stock differs from its master's, or is withheld; `None` if that is unknown.
     differing: Option<BTreeSet<Id>>,
     /// The masters in doubt. Only the ledger's audit has them.
     pub(super) doubted: Vec<DoubtedMaster>,

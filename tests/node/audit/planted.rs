@@ -109,6 +109,11 @@ async fn a_bug_that_pushes_too_little_becomes_a_question() {
     let questions = node.get("/v1/drifts").await;
     let found = ["sku", "shown", "withheld", "if_rejected"].map(|key| &questions["items"][0][key]);
     assert_eq!(json!(found), json!([sku, UNITS, ADDED, UNITS + ADDED]), "{questions}");
+
+    // The shop shows its target, which lacks the withheld units.
+    let audited = audit(node, &[]).await;
+    assert!(audited.named().contains("drift_withheld woocommerce MUG"), "{}", audited.0);
+    assert_eq!(audited.0["verification"]["verified"], 0);
 }
 
 #[tokio::test]
