@@ -2,7 +2,7 @@
 //! channel can sell an item regardless of the ledger.
 //!
 //! Neither check relies on what the sync engine has read from or pushed to the channel, except for
-//! unpaid purchases. An [`Obstacle`], the explanation of a wrong quantity, does.
+//! unpaid purchases and the units that questions withhold. An [`Obstacle`], the explanation of a wrong quantity, does.
 //! A *finding* is a defect that a check
 //! reports. The listings of a *split* SKU each show only their own *share* of its stock. A *sum* is
 //! a list of locations shown as one quantity.
