@@ -298,7 +298,9 @@ async fn after_an_outage_only_the_newest_quantities_go() {
     at_rest(&node).await;
     assert!((0..20).all(|n| shop.shows(n) == 10));
     assert_eq!(shop.sent().len(), 100 + 20);
-    assert!(sent_at(&shop, 19, 9).is_none());
+    assert!(
+        shop.sent()[100..].iter().flat_map(|(_, _, rows, _)| rows).all(|row| row.quantity == 10)
+    );
     assert_eq!(metrics.breaker_of(CHANNEL), Some(metrics::BreakerState::Closed));
 }
 
