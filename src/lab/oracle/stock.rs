@@ -115,10 +115,11 @@ impl Offer {
         pushes.map(|(_, units)| units).sum()
     }
 
-    /// Returns true if its quantity may be that of a push that got no answer.
+    /// Returns true if its quantity may be that of a push that got no answer. A raise that is added late lacks the sales since.
     fn shows_unanswered(&self, at: Millis) -> bool {
-        let mut pushes = self.unanswered.iter();
-        pushes.any(|(until, sent)| at < *until && *sent == self.free + self.held)
+        let quantity = self.free + self.held;
+        let fits = |sent: Units| sent == quantity || self.has_unanswered_raise && sent > quantity;
+        self.unanswered.iter().any(|(until, sent)| at < *until && fits(*sent))
     }
 }
 

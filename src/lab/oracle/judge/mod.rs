@@ -548,7 +548,6 @@ impl Judge {
         let Some(offer) = stock.offers.get_mut(channel) else { return };
         let before = offer.shown();
         (offer.free, offer.refused_at, offer.raise_max) = (quantity - offer.held, None, None);
-        offer.has_unanswered_raise = false;
         let (shown, is_raised) = (offer.shown(), offer.shown() > before);
         offer.changes.retain(|change| !change.is_in(shown, 0));
         offer.changes.iter_mut().for_each(|change| change.excuse_by(shown, 0));
@@ -556,6 +555,7 @@ impl Judge {
         stock.note_overwritten(at, policy, channel);
         if let Some(offer) = stock.offers.get_mut(channel) {
             offer.above_cause = if is_raised { cause } else { cause.and(offer.above_cause) };
+            offer.has_unanswered_raise = false;
         }
         let is_blind = cause == Some(OversellCause::Unanswered);
         for sale in stock.untold.of_channel(at, channel) {
