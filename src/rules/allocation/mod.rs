@@ -538,7 +538,7 @@ impl Data {
         if self.is_summed(sources) {
             // Sums may share locations, so the room is what remains once the other listings' units have a location.
             let with_drafts: i64 = exposures.placements.room(self, (sku, key), sources);
-            room = with_drafts.saturating_sub(listing.range.drafts());
+            room = with_drafts.saturating_sub(listing.range.drafts() + self.withheld(key, sku));
         }
         Some(room.saturating_sub(resalable(channel, listing)))
     }
@@ -600,8 +600,9 @@ impl Data {
                 };
                 let listing = listing.get();
                 let sources = channel.sources_of(&listing);
+                let unshown = listing.range.drafts() + self.withheld(&key, &holder);
                 let mut gone = [
-                    listing.held() + listing.range.drafts() + self.withheld(&key, &holder),
+                    listing.held() + unshown,
                     listing.missing() - listing.discrepancy.unexplained().overwritten(),
                 ];
                 // A shop on trial is connected but has not gone live. It is only watched, so its held and missing units
@@ -622,8 +623,9 @@ impl Data {
                 if Some((holder.as_str(), &key)) != except
                     && sources.iter().any(|at| at == location)
                 {
-                    let ([held, missing], drafts) = (gone, listing.range.drafts());
-                    let exposure = Self::exposure_of(channel, &listing).map(|units| units + drafts);
+                    let [held, missing] = gone;
+                    let exposure =
+                        Self::exposure_of(channel, &listing).map(|units| units + unshown);
                     others.push(Other {
                         sku: holder.as_str().into(),
                         key,

@@ -122,7 +122,8 @@ impl Data {
 
     fn demand_of(&self, seller: &Seller<'_>, demand: Demand) -> i64 {
         let Seller { sku, key, channel, listing, .. } = seller;
-        let exposure = Self::exposure_of(channel, listing).map(|n| n + listing.range.drafts());
+        let unshown = listing.range.drafts() + self.withheld(key, sku);
+        let exposure = Self::exposure_of(channel, listing).map(|units| units + unshown);
         match demand {
             Demand::Exposure => exposure.unwrap_or(LEVEL_MAX),
             // A listing of shared stock shows all of it, and has no claim to any.
