@@ -151,10 +151,14 @@ impl<A: ClusterView> Pusher<A> {
     }
 
     /// The pushes that may still use calls today: `Slow` for all, `Quick` for sales only. `None` if no calls are left
-    /// or the channel is paused.
+    /// or the channel is paused, and while its default place is being changed.
     pub(super) fn left_today(&self, state: &State) -> Option<Urgency> {
         let channel = state.data().channels.get(&self.channel.name)?;
-        if channel.is_paused(state.data().now) {
+        // A quantity of another default place would pass for an edit.
+        let own = self.channel.api.as_ref().and_then(|api| api.location_id.as_ref());
+        let places = own.zip(channel.places.pushed_to.as_ref()).filter(|_| channel.sells());
+        if channel.is_paused(state.data().now) || places.is_some_and(|(own, stored)| own != stored)
+        {
             return None;
         }
         // Each listing is then asked for its own quota.

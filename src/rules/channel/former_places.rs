@@ -98,13 +98,18 @@ impl Engine {
     }
 
     fn empty_place(&mut self, work: &mut Work, channel: &str, place: &str, sku: &str) {
-        let specs: Vec<ListingSpec> =
-            self.data.listed_on(channel, sku).map(|(_, listing)| listing.get().spec).collect();
-        let is_abandoned = |spec: &&ListingSpec| {
+        let listed =
+            self.data.listed_on(channel, sku).map(|(key, listing)| (key, listing.get().spec));
+        let (keys, specs): (Vec<_>, Vec<ListingSpec>) = listed.unzip();
+        let is_abandoned = |spec: &ListingSpec| {
             !spec.settings.contains_key(PLACE_KEY)
                 && !specs.iter().any(|other| other.id == spec.id && is_at(other, place))
         };
-        for mut spec in specs.iter().filter(is_abandoned).cloned() {
+        for (key, spec) in keys.into_iter().zip(&specs).filter(|(_, spec)| is_abandoned(spec)) {
+            // The new place has a quantity of its own, which is no edit.
+            let (stamp, moved) = (work.stamp, ListingId { key, sku: sku.into() });
+            self.change_listing(&moved, |listing| listing.forget_quantity(stamp));
+            let mut spec = spec.clone();
             spec.settings.insert(PLACE_KEY.into(), place.into());
             // It fails only for a SKU with the most listings, or on a channel that is being removed.
             let added = self.assign(sku, channel, alloc::vec![spec], false, false);

@@ -216,6 +216,13 @@ impl Listing {
         self.range.change_unpaid(unpaid);
     }
 
+    /// Makes the next reading a new baseline. Missing units keep waiting.
+    pub fn forget_quantity(&mut self, stamp: Stamp) {
+        let (unexplained, allocated) = (self.discrepancy.unexplained().clone(), self.allocated);
+        self.reset(stamp);
+        (*self.discrepancy.unexplained_mut(), self.allocated) = (unexplained, allocated);
+    }
+
     /// Begins to remove the listing. It is read first, because the channel may have put units back on sale.
     pub fn begin_removal(&mut self, stamp: Stamp) {
         self.removing = true;

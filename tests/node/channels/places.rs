@@ -275,16 +275,17 @@ async fn a_former_default_location_is_set_to_zero() {
         .await;
     shows([8, 9]).await;
 
-    store.set_available("MUG@70002", 8).unwrap();
+    store.set_available("MUG@70002", 0).unwrap();
     say(node, "channel connect shop --set api.location_id=70002").await.unwrap();
     shows([0, 8]).await;
     assert_eq!(node.get("/v1/stock/MUG").await["available"], 8);
+    assert_eq!(node.get("/v1/drifts").await["drifts"], json!([]));
 }
 
 // Pushes follow the file at once, and the cluster would never learn of the change.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_former_default_location_of_a_config_file_is_set_to_zero() {
-    let mut market = Connected::start(ShopKind::Shopify, ["MUG", "MUG@2"], [0, 5]).await;
+    let mut market = Connected::start(ShopKind::Shopify, ["MUG", "MUG@2"], [0, 0]).await;
     // A listing that names no location follows the default one.
     let id = format!("gid://shopify/InventoryItem/{LISTING}");
     let listings = json!({ "listings": [{ "sku": "MUG", "channel": "shop", "id": id }] });
@@ -294,7 +295,7 @@ async fn a_former_default_location_of_a_config_file_is_set_to_zero() {
         let response = market.node().post(path, &body).await;
         assert_eq!(response.status, 200, "{}", response.text());
     }
-    market.shows([5, 5]).await;
+    market.shows([5, 0]).await;
 
     let former = format!("Location/{}\"", market.shop.options().location_id);
     let node = &mut market.cluster.nodes[0];
