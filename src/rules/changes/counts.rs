@@ -120,7 +120,7 @@ impl Engine {
             self.record_manager(work, location, &Manager::Feed(feed));
             Evidence::FeedRow(at, -movement.amount())
         } else {
-            self.end_questions(work, sku, location, at);
+            self.end_questions(work, (sku, location), at, Some(change));
             Evidence::Count(at)
         };
         if !is_repeat {

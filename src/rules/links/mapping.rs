@@ -339,6 +339,12 @@ impl Engine {
         source: NameSource,
     ) {
         let ListingId { key, sku } = listing_id;
+        let is_replaced = |old: Listing| spec.ids().all(|id| old.spec.id != id);
+        if self.data.withheld(key, sku) > 0
+            && self.data.listing_at(listing_id).is_some_and(is_replaced)
+        {
+            self.hold_for_count(work, listing_id);
+        }
         let listings = &mut self.stock_mut(sku).listings;
         if !listings.contains_key(key) {
             listings.insert(key, &Listing::default());

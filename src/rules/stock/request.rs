@@ -181,7 +181,7 @@ impl Engine {
         let recorded = if request.count.is_some() {
             self.add_count(sku, location, LevelCount::single(work.stamp));
             self.release_unfound(work, sku, location, Evidence::Count(work.stamp.now));
-            self.end_questions(work, sku, location, work.stamp.now);
+            self.end_questions(work, (sku, location), work.stamp.now, None);
             self.record_difference(work, &self.without_remainder(&movement))
         } else {
             self.record_and_observe(work, &movement)

@@ -1,12 +1,12 @@
 //! Answers to questions. "The shop is right" is a count at the time of the reading, and "my stock is right" moves nothing.
 //!
-//! A person's answer is a change, and its undo brings the question back.
+//! A person's answer is a change, and its undo brings the question back, unless a later one about the listing has replaced it.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::drift::{Edit, ShopDecision};
+use super::drift::{Answered, Edit, ShopDecision};
 use crate::Reply;
 use crate::changes::later_than;
 use crate::ledger::{MovementKind, MovementRejection, Occurrence};
@@ -116,10 +116,9 @@ impl Engine {
         for (other, left) in left {
             let ended = if other == *id { edit } else { self.data.settled_edit(&other) };
             if answer != Answer::ByChannel && left.units == 0 && ended.units != 0 {
-                let (change, now) = (work.stamp.index, work.stamp.now);
-                // A surplus was set back, and must not return to sale by an undo.
-                let ended = Edit { kept: ended.kept.min(0), ..ended };
-                self.data.drifts_mut().keep_answered(&other, change, ended, now);
+                let adjustment =
+                    if other == *id && answer == Answer::Accept { adjustment } else { 0 };
+                self.keep_question(&other, work.stamp.index, ended, adjustment);
             }
             self.put_edit(work, &other, left);
         }
@@ -250,21 +249,41 @@ impl Engine {
         self.add_to_change(work, change, first);
     }
 
+    /// Keeps an ended question for the undo of a change.
+    pub(super) fn keep_question(
+        &mut self,
+        id: &ListingId,
+        change: u64,
+        edit: Edit,
+        adjustment: i64,
+    ) {
+        // A surplus was set back, and must not return to sale by an undo.
+        let (edit, now) = (Edit { kept: edit.kept.min(0), ..edit }, self.data.now);
+        self.data.drifts_mut().keep_answered(id, Answered { change, edit, adjustment }, now);
+    }
+
     /// Keeps released units as an answered question, so that an undo takes them off sale again.
     pub(super) fn keep_released(&mut self, work: &mut Work, id: &ListingId, units: i64) {
         let (change, now) = (work.stamp.index, work.stamp.now);
         let edit = Edit { units: -units, withheld: units, found_at: Some(now), ..Edit::default() };
-        self.data.drifts_mut().keep_answered(id, change, edit, now);
+        self.keep_question(id, change, edit, 0);
         self.keep_answer(work, id, work.effects.movements.len());
     }
 
     /// Brings back the questions that a change has answered, unless a count or a lower number has replaced them.
     pub(crate) fn reopen_questions(&mut self, work: &mut Work, change: u64) {
         let all = self.data.drifts.answered.entries().iter();
-        let own =
-            all.filter(|(_, (by, _))| *by == change).map(|(id, (_, edit))| (id.clone(), *edit));
-        for (id, edit) in own.collect::<Vec<_>>() {
+        let own = all.filter(|(_, old)| old.change == change).map(|(id, old)| (id.clone(), *old));
+        for (id, Answered { edit, adjustment, .. }) in own.collect::<Vec<_>>() {
             self.data.drifts_mut().answered.remove(&id);
+            if self.data.is_counted_since(&id, edit.found_at.map(|at| at + 1), None) {
+                continue;
+            }
+            // They keep their numbers. The undo's movement explains those of the other sign by itself.
+            self.change_newer(work, &id, edit.found_at, |newer, _| {
+                let is_explained = (newer.units < 0) != (adjustment < 0);
+                Edit { offset: newer.offset + if is_explained { 0 } else { adjustment }, ..newer }
+            });
             let newer = self.data.settled_edit(&id);
             // Released units were missing on top of an older question.
             let edit = if newer.withheld > 0 && newer.found_at < edit.found_at {
@@ -273,8 +292,8 @@ impl Engine {
             } else {
                 edit
             };
-            let is_replaced = newer.units != 0 && newer.withheld >= edit.withheld
-                || self.data.is_counted_since(&id, edit.found_at.map(|at| at + 1), None);
+            let is_replaced =
+                newer.units != 0 && (adjustment != 0 || newer.withheld >= edit.withheld);
             if self.data.listing_at(&id).is_some() && !is_replaced {
                 self.put_edit(work, &id, edit);
             }

@@ -13,7 +13,7 @@ use crate::listing::{Listing, ListingId, ListingKey};
 use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 
-pub use stored::sync::drift::{AskReason, Drift, Drifts, Edit, ShopDecision};
+pub use stored::sync::drift::{Answered, AskReason, Drift, Drifts, Edit, ShopDecision};
 
 /// A question as a person sees it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -28,8 +28,6 @@ pub struct Question {
     pub adjustment: i64,
     /// The units that it keeps off sale in all shops, beyond those of older questions.
     pub withheld: i64,
-    /// See [`Edit::kept`].
-    pub kept: i64,
     /// The units on sale at the listing's locations, before policies.
     pub on_sale: i64,
     /// The same if the shop is right; `None` if that answer is refused.
@@ -201,7 +199,6 @@ impl Data {
         Some(Question {
             shown: edit.shown,
             withheld: self.withheld(&id.key, &id.sku),
-            kept: settled.own_units() + listing.carried(),
             on_sale: unsold.max(0),
             if_accepted: (!is_refused).then(|| after(true)),
             if_rejected: after(false),
@@ -243,6 +240,23 @@ impl Data {
 }
 
 impl Engine {
+    /// Changes the questions about the stock of a listing that are newer than a time. `change` also gets the units that
+    /// older questions withhold.
+    pub(super) fn change_newer(
+        &mut self,
+        work: &mut Work,
+        id: &ListingId,
+        than: Option<Millis>,
+        change: impl Fn(Edit, i64) -> Edit,
+    ) {
+        for other in self.data.same_stock(id) {
+            let edit = self.data.settled_edit(&other);
+            if edit.found_at > than {
+                self.put_edit(work, &other, change(edit, self.data.held_before(&other, edit)));
+            }
+        }
+    }
+
     /// Replaces the settled edit of a listing, and reallocates its SKU. The question keeps its number unless its units change,
     /// so that one which another program repeats can be answered.
     pub(super) fn put_edit(&mut self, work: &mut Work, id: &ListingId, settled: Edit) {

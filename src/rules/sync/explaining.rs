@@ -263,7 +263,14 @@ impl Engine {
     }
 
     /// Ends the questions about a level that a person has counted since. The count already allows for their units.
-    pub(crate) fn end_questions(&mut self, work: &mut Work, sku: &str, location: &str, at: Millis) {
+    /// `change` is its id, if it can be undone.
+    pub(crate) fn end_questions(
+        &mut self,
+        work: &mut Work,
+        (sku, location): (&str, &str),
+        at: Millis,
+        change: Option<u64>,
+    ) {
         if self.data.drifts.by_listing.entries().is_empty() {
             return;
         }
@@ -271,12 +278,15 @@ impl Engine {
         for holder in core::iter::once(sku.into()).chain(self.data.kits.containing(sku)) {
             for id in self.listed_at(&holder, location) {
                 let Some(drift) = self.data.drifts.by_listing.get(&id) else { continue };
-                let found_at = self.data.asked_edit(&id, drift.edit).found_at;
+                let edit = self.data.asked_edit(&id, drift.edit);
                 let is_edited = self
                     .data
                     .listing_at(&id)
                     .is_some_and(|listing| self.data.is_edited(&id, &listing));
-                if is_edited && self.data.is_counted_since(&id, found_at, counted) {
+                if is_edited && self.data.is_counted_since(&id, edit.found_at, counted) {
+                    if let Some(change) = change {
+                        self.keep_question(&id, change, edit, 0);
+                    }
                     self.change_listing(&id, |listing| {
                         listing.discrepancy.unexplained_mut().forget_surplus(at);
                     });

@@ -173,6 +173,17 @@ pub struct ShopDecision {
     pub only: Option<Vec<u64>>,
 }
 
+/// A question that a change has ended. The undo of that change brings it back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Answered {
+    /// The id of the change.
+    pub change: u64,
+    /// The question's edit.
+    pub edit: Edit,
+    /// The units by which accepting it has changed the stock.
+    pub adjustment: i64,
+}
+
 /// The open questions.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Drifts {
@@ -182,9 +193,9 @@ pub struct Drifts {
     last: u64,
     #[serde(with = "formats::since_5")]
     retired: Retired<bool>,
-    /// The last answered edit of each listing, with the id of the change whose undo brings it back.
+    /// The last answered question of each listing.
     #[serde(with = "formats::since_6")]
-    pub answered: Expiring<ListingId, (u64, Edit)>,
+    pub answered: Expiring<ListingId, Answered>,
     /// The SKUs of dropped questions that kept a surplus. Empty between two commands.
     #[serde(skip)]
     pub freed: Vec<Id>,
@@ -211,13 +222,19 @@ impl Drifts {
         })
     }
 
-    /// Converts the questions of formats up to 5, whose edits had only the units of their last part.
+    /// Converts the questions of formats up to 5, which added their edits up.
     pub fn upgrade(&mut self) {
         let all = self.by_listing.entries().iter();
         for id in all.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
             if let Some(drift) = self.by_listing.get_mut(&id) {
-                drift.edit.units = drift.units;
-                drift.units += drift.edit.offset;
+                let edit = &mut drift.edit;
+                // Edits that were all set back are replaced by the last one.
+                if edit.shown.is_none() || edit.units == 0 || (edit.withheld, edit.kept) != (0, 0) {
+                    edit.units = drift.units;
+                }
+                // The withheld units of several listings added up, and stay off sale.
+                edit.lowered = if edit.withheld > 0 { LEVEL_MAX } else { 0 };
+                drift.units = edit.units + edit.offset;
             }
         }
     }
@@ -226,7 +243,7 @@ impl Drifts {
     pub fn expire(&mut self, now: Millis) {
         let dropped = self.by_listing.expire(now, |drift| drift.since + DRIFT_KEEP_MS);
         self.keep_or_free(dropped, now + DRIFT_KEEP_MS);
-        self.answered.expire(now, |(_, edit)| edit.found_at.unwrap_or(0) + DRIFT_KEEP_MS);
+        self.answered.expire(now, |old| old.edit.found_at.unwrap_or(0) + DRIFT_KEEP_MS);
     }
 
     /// Puts back the dropped questions that keep units off sale, and notes those that kept a surplus.
@@ -267,8 +284,8 @@ impl Drifts {
     }
 
     /// Keeps an answered edit for the undo of a change.
-    pub fn keep_answered(&mut self, id: &ListingId, change: u64, edit: Edit, now: Millis) {
+    pub fn keep_answered(&mut self, id: &ListingId, answered: Answered, now: Millis) {
         self.answered.remove(id);
-        self.answered.insert(id.clone(), (change, edit), now + DRIFT_KEEP_MS, DRIFTS_MAX);
+        self.answered.insert(id.clone(), answered, now + DRIFT_KEEP_MS, DRIFTS_MAX);
     }
 }

@@ -145,6 +145,13 @@ impl Engine {
             edit = Edit { units, found_at: edit.found_at, shown: edit.shown, ..Edit::default() };
         }
         self.confirm_writer(id.channel(), &listing);
+        if before.withheld > 0 {
+            // Their numbers include the units of the question that is replaced.
+            self.change_newer(work, id, before.found_at, |newer, held| {
+                let told = newer.lowered.min(held);
+                Edit { lowered: newer.lowered - told, offset: newer.offset - told, ..newer }
+            });
+        }
         self.put_edit(work, id, edit);
         if is_edited && mode == EditMode::Overwrite && proves_no_sale {
             self.overwrite(work, id, edit);

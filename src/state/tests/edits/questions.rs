@@ -61,6 +61,71 @@ fn every_decrease_stays_off_sale_by_default() {
     }
 }
 
+// The second shop's number included the units of the first question, and they returned to sale with its replacement.
+#[test]
+fn a_newer_number_keeps_the_other_shops_question() {
+    let mut shops = Shops::with(Ask, 1, 10);
+    for (shop, typed) in [(0, 4), (1, 2), (0, 10)] {
+        shops.edit(shop, typed);
+    }
+    assert_eq!(shops.shown(), [2, 2]);
+    let lowest = shops.questions().into_iter().find(|question| question.shown == Some(2));
+    assert_eq!(lowest.unwrap().if_accepted, Some(2));
+}
+
+#[test]
+fn the_undo_of_an_acceptance_keeps_newer_numbers() {
+    for (first, shop, second) in
+        [(7, 0, 0), (4, 0, 2), (4, 1, 2), (7, 1, 12), (20, 0, 25), (20, 1, 5)]
+    {
+        let mut shops = Shops::with(Ask, 1, 10);
+        shops.edit(0, first);
+        shops.answer(0, true);
+        shops.edit(shop, second);
+        shops.undo();
+        assert_eq!((shops.available(), shops.shown()), (10, [second.min(10); 2]), "{first}");
+        let newest = shops.questions().into_iter().find(|question| question.shown == Some(second));
+        assert_eq!(
+            newest.and_then(|question| question.if_accepted),
+            Some(second),
+            "{first}, {shop}"
+        );
+    }
+}
+
+#[test]
+fn another_link_returns_no_withheld_units_to_sale() {
+    let mut shops = Shops::with(Ask, 1, 10);
+    shops.edit(0, 0);
+    let mut relinked = common::map(&shops.sku, &["a", "b"]);
+    let Command::Map { settings, .. } = &mut relinked else { panic!() };
+    settings.listings.as_mut().unwrap().get_mut("a").unwrap().id = "recreated".into();
+    shops.node.apply(relinked);
+    let target =
+        |shops: &Shops| shops.node.state.data().allocation("b", &shops.sku).unwrap().desired;
+    assert_eq!(target(&shops), 0);
+    shops.count(10);
+    assert_eq!(target(&shops), 10);
+}
+
+// The emptied shop was raised before the other one was lowered.
+#[test]
+fn withheld_units_are_no_room_for_a_raise() {
+    let mut shops = Shops::with(Ask, 1, 10);
+    shops.node.apply(common::put_policies(vec![policy(Mode::Split, &[("a", 1), ("b", 1)], &[])]));
+    shops.rest();
+    shops.set(0, 0);
+    let sku = shops.sku.clone();
+    for _ in 0..5 {
+        while shops.step(0, &sku) {}
+        assert_eq!(shops.shown(), [0, 5]);
+        shops.node.now += 11 * SECOND_MS;
+        shops.poll(0);
+        shops.node.apply(Command::Tick);
+    }
+    assert_eq!(shops.questions().len(), 1);
+}
+
 // Typing 120 and then 125 gave 145.
 #[test]
 fn a_newer_number_replaces_the_older_one() {
