@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::Millis;
-use crate::limits::{CLOCKS_APART_MS, HOUR_MS};
+use crate::limits::{CLOCK_AHEAD_MS, CLOCKS_APART_MS, HOUR_MS};
 
 /// The largest recent lead. A clock that is behind cannot be told from slow webhooks, and counts as right.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +19,8 @@ impl ClockLead {
     #[must_use]
     pub fn after(self, at: Millis, received: Millis) -> Option<Self> {
         let lead = at.checked_sub(received).filter(|by| (1..=CLOCKS_APART_MS).contains(by))?;
+        // The event also took time to arrive.
+        let lead = lead + CLOCK_AHEAD_MS;
         (lead > self.lead || received >= self.until)
             .then_some(Self { lead, until: received + HOUR_MS })
     }
