@@ -321,9 +321,9 @@ pub const DRIFT_MIN: i64 = 3;
 /// How far the clocks of a channel and of the cluster may be apart. Units that were sold or put back on sale within
 /// this time of a reading may or may not be in it.
 pub const CLOCKS_APART_MS: Millis = 2 * MINUTE_MS;
-/// How long a drift waits for a decision, unless it withholds units.
+/// How long a drift waits for a decision, unless it keeps units off sale.
 pub const DRIFT_KEEP_MS: Millis = 90 * DAY_MS;
-/// Drifts that wait for a decision. Beyond it, the oldest is forgotten, unless it withholds units.
+/// Drifts that wait for a decision. Beyond it, the oldest is forgotten, unless it keeps units off sale.
 pub const DRIFTS_MAX: usize = 10_000;
 /// An edit by more units than this, and by more than [`EDIT_FACTOR_MAX`] times the former quantity, is implausible.
 pub const EDIT_UNITS_MAX: i64 = 10_000;
@@ -336,7 +336,7 @@ pub const CLOCK_AHEAD_MS: Millis = SECOND_MS;
 /// Within this time after a shop's number became a count, an earlier order is not deducted again, and the same increase
 /// needs a person.
 pub const COUNTED_KEEP_MS: Millis = 12 * HOUR_MS;
-/// Edits within a minute that count as many, if the shop should have reported them and did not.
+/// Listings with waiting edits that count as many, if the shop should have reported them and did not.
 pub const UNREPORTED_TOGETHER_MIN: usize = 3;
 /// Listings of a channel that wait to be read or pushed. Beyond it, the check for drift pauses, so that sales never
 /// wait behind it.

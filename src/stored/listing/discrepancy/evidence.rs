@@ -122,7 +122,7 @@ impl Listing {
         let is_cancelled = self.has_cancelled_purchases();
         let evidence = if is_cancelled { Evidence::Order } else { Evidence::Poll };
         // An order may have shrunk since the last reading, or may hide a part of a surplus.
-        let awaits_reading = self.range.must_read() && self.range.busy_at() >= self.known_at();
+        let awaits_reading = self.range.must_read() && self.range.busy_at >= self.known_at();
         self.discrepancy.unexplained.end(evidence, |found| {
             // Listed orders account for all sales that the channel has counted, so a reported purchase awaits no other order.
             let is_counted = is_cancelled && found.purchase == Some(UnlistedCause::ReportedSale);

@@ -163,7 +163,7 @@ impl Listing {
             self.discrepancy.mark_overlap(Overlap::Inexact, 0);
         }
         // An overwritten sale never lowers the listing, so its leeway would only excuse an edit.
-        if unseen < 0 || !before.range.is_crossed() {
+        if unseen < 0 || !before.range.is_crossed {
             let rest = self.discrepancy.leeway.offset(unseen - included);
             self.record_absorbed(rest, now);
         }

@@ -47,8 +47,9 @@ pub struct Discrepancy {
     overwrite: Option<Overwrite>,
     uncounted_units: Option<i64>,
     count_note: Option<CountNote>,
-    leeway: ListingLeeway,
-    sold_count: Option<SoldCount>,
+    /// The units by which late order events may cause a difference without any edit.
+    pub(super) leeway: ListingLeeway,
+    pub(super) sold_count: Option<SoldCount>,
     /// The last quantity that became a count.
     pub counted: Option<Counted>,
     /// Open sales from before that count, or before the surplus in question. Those that no reading finds gone were in its number.
@@ -105,16 +106,6 @@ impl Discrepancy {
         self.count_note
     }
 
-    /// The units by which late order events may cause a difference without any edit.
-    #[must_use]
-    pub const fn leeway(&self) -> &ListingLeeway {
-        &self.leeway
-    }
-
-    pub(super) const fn sold_count(&self) -> Option<SoldCount> {
-        self.sold_count
-    }
-
     /// The differences, to add, explain or end some.
     pub const fn unexplained_mut(&mut self) -> &mut Unexplained {
         &mut self.unexplained
@@ -132,10 +123,6 @@ impl Discrepancy {
         } else {
             self.unexplained.end(Evidence::Superseded, |_| true);
         }
-    }
-
-    pub(super) fn use_leeway(&mut self, units: i64) {
-        self.leeway.take(units, Millis::MAX);
     }
 }
 
@@ -156,7 +143,7 @@ impl Listing {
             self.discrepancy.unexplained.forget_surplus(pushed);
         }
         // A lost push may have set just this quantity, long after it was given up.
-        let may_be_late = self.range.late().is_some_and(|late| {
+        let may_be_late = self.range.late.is_some_and(|late| {
             let (min, max) =
                 (late.min - self.range.open().sold, late.max + self.range.open().restocked);
             (min..=max).contains(&quantity)

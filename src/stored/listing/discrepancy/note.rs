@@ -172,9 +172,9 @@ impl Listing {
         now: Millis,
     ) -> i64 {
         let range = &before.range;
-        let overlap = if range.is_crossed() || range.unanswered().is_some() {
+        let overlap = if range.is_crossed || range.unanswered().is_some() {
             Overlap::Inexact
-        } else if now < range.busy_at() + QUIET_AFTER_MS || range.late().is_some() {
+        } else if now < range.busy_at + QUIET_AFTER_MS || range.late.is_some() {
             Overlap::Busy
         } else {
             Overlap::Quiet
@@ -192,7 +192,7 @@ impl Listing {
             if found.units > 0 && !self.discrepancy.uncounted {
                 let hidden = unseen.clamp(0, note.earlier_sales);
                 note.earlier_sales -= hidden;
-                if hidden > 0 && range.is_crossed() {
+                if hidden > 0 && range.is_crossed {
                     // They may be overwritten instead, so they end with the surplus if a restock explains that.
                     (note.offset, note.overlap) = (note.offset + hidden, Overlap::Inexact);
                 } else {

@@ -16,8 +16,7 @@ pub enum DifferenceOrigin {
     LatePush,
     /// A lost push or the sale of a kit explains the units as well as an order would.
     LostPushOrKit,
-    /// The channel did not put restocked units back on sale, or has sold them again. A decrease that
-    /// repeats another listing's edit waits in the same way.
+    /// The channel did not put restocked units back on sale, or has sold them again.
     SkippedRestock,
     /// A push took the units off sale, and an unpaid order may hold them nevertheless.
     UnpaidOrder,

@@ -41,7 +41,7 @@ pub struct Difference {
 }
 
 impl Difference {
-    /// Returns true if the difference can become a drift when its wait ends.
+    /// Returns true if the difference can become a question when its wait ends.
     fn may_be_drift(&self) -> bool {
         matches!(self.origin, DifferenceOrigin::Order | DifferenceOrigin::SecondWriter)
     }
@@ -98,7 +98,7 @@ impl Unexplained {
         self.0.iter_mut().filter(|found| found.may_be_drift())
     }
 
-    /// The units that become a drift unless an order explains them: a surplus, or missing ones below zero.
+    /// The units that become a question unless an order explains them: a surplus, or missing ones below zero.
     #[must_use]
     pub fn drifting(&self) -> i64 {
         self.edits().map(|found| found.units).sum()
@@ -110,7 +110,7 @@ impl Unexplained {
         self.0.iter().rfind(|found| found.units > 0 && found.may_be_drift())
     }
 
-    /// Returns true if a difference with the sign of `units` can still become a drift.
+    /// Returns true if a difference with the sign of `units` can still become a question.
     pub(crate) fn may_drift(&self, units: i64) -> bool {
         self.0.iter().any(|found| found.may_be_drift() && found.units.signum() == units.signum())
     }
@@ -170,17 +170,8 @@ impl Unexplained {
 
     /// Adds a difference that may come from a push that was given up long ago.
     pub(crate) fn find_late(&mut self, units: i64, now: Millis, timeout: Millis) {
-        let until = now + timeout;
-        self.put(
-            Difference {
-                units,
-                since: now,
-                until,
-                origin: DifferenceOrigin::LatePush,
-                ..Difference::default()
-            },
-            0,
-        );
+        let (until, origin) = (now + timeout, DifferenceOrigin::LatePush);
+        self.put(Difference { units, since: now, until, origin, ..Difference::default() }, 0);
     }
 
     /// Adds restocked units that a reading lacks. The channel did not put them back, or has sold them again.

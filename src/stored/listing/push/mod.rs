@@ -39,11 +39,14 @@ pub struct PushState {
     stale: Option<PendingChange>,
     failed_at: Millis,
     shadow: Option<(i64, Millis)>,
-    refused: Option<i64>,
+    /// The target at the time of the failure. `None` after a retry, or if release 0.2 recorded the
+    /// failure.
+    pub(super) refused: Option<i64>,
     failures: u32,
     must_push: bool,
     test_push: Option<TestPush>,
-    overwrites_until: Millis,
+    /// The end of the last push that could overwrite an order between its reading and its write; 0 without any.
+    pub(super) overwrites_until: Millis,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -137,13 +140,6 @@ impl PushState {
         self.shadow
     }
 
-    /// The target at the time of the failure. `None` after a retry, or if release 0.2 recorded the
-    /// failure.
-    #[must_use]
-    pub const fn refused(&self) -> Option<i64> {
-        self.refused
-    }
-
     /// Failed calls in a row. A confirmed push, or two days without a failure, restarts the count.
     #[must_use]
     pub const fn failures(&self) -> u32 {
@@ -161,12 +157,6 @@ impl PushState {
     #[must_use]
     pub const fn test_push(&self) -> Option<TestPush> {
         self.test_push
-    }
-
-    /// The end of the last push that could overwrite an order between its reading and its write; 0 without any.
-    #[must_use]
-    pub const fn overwrites_until(&self) -> Millis {
-        self.overwrites_until
     }
 
     /// Sets the change that waits for a push or a reading; `None` if the channel is up to date.
@@ -259,7 +249,7 @@ impl Listing {
     pub fn confirm(&mut self, push: InFlight, stamp: Stamp) {
         self.range.confirm(push.quantity, stamp.now);
         if push.quantity < push.from && self.discrepancy.unexplained().surplus().is_none() {
-            self.range.mark_busy(stamp.now);
+            self.range.busy_at = stamp.now;
         }
         self.push.overwrites_until = self.push.overwrites_until.min(stamp.now);
         if push.fed {

@@ -46,19 +46,25 @@ pub struct ExpectedRange {
     requested: u64,
     must_read: bool,
     unanswered: Option<Unanswered>,
-    late: Option<LatePushRange>,
-    lost_difference: Option<LostDifference>,
+    /// Quantities of lost pushes whose time ran out. The channel may have set them, or may still set them.
+    pub(super) late: Option<LatePushRange>,
+    /// A relative push that the channel may still add on top of later pushes.
+    pub(super) lost_difference: Option<LostDifference>,
     observed: Option<(i64, Millis)>,
     reported: Option<(i64, Millis)>,
     unpaid: i64,
     set_aside: i64,
     unshipped: i64,
-    unseen: UnseenSales,
+    /// Sold units that are no longer open, and that no reading found gone.
+    pub(super) unseen: UnseenSales,
     unsure: UnsureSales,
     committed: CommittedUnits,
-    busy_at: Millis,
-    is_crossed: bool,
-    is_restock_certain: bool,
+    /// When the last of its orders arrived, or a push last lowered it.
+    pub(super) busy_at: Millis,
+    /// Returns true if a push may have overwritten some of the open units.
+    pub(super) is_crossed: bool,
+    /// Returns true if the channel is known to have made the open restocks.
+    pub(super) is_restock_certain: bool,
 }
 
 impl ExpectedRange {
@@ -125,18 +131,6 @@ impl ExpectedRange {
         self.unanswered
     }
 
-    /// Quantities of lost pushes whose time ran out. The channel may have set them, or may still set them.
-    #[must_use]
-    pub const fn late(&self) -> Option<LatePushRange> {
-        self.late
-    }
-
-    /// A relative push that the channel may still add on top of later pushes.
-    #[must_use]
-    pub const fn lost_difference(&self) -> Option<LostDifference> {
-        self.lost_difference
-    }
-
     /// The quantity of the last reading, and when it arrived.
     #[must_use]
     pub const fn observed(&self) -> Option<(i64, Millis)> {
@@ -167,43 +161,15 @@ impl ExpectedRange {
         self.unshipped
     }
 
-    /// Sold units that are no longer open, and that no reading found gone.
-    #[must_use]
-    pub const fn unseen(&self) -> UnseenSales {
-        self.unseen
-    }
-
     /// Units that the channel may have sold here since `shown` was requested.
     #[must_use]
     pub const fn unsure(&self) -> UnsureSales {
         self.unsure
     }
 
-    /// When the last of its orders arrived, or a push last lowered it.
-    #[must_use]
-    pub const fn busy_at(&self) -> Millis {
-        self.busy_at
-    }
-
-    /// Returns true if a push may have overwritten some of the open units.
-    #[must_use]
-    pub const fn is_crossed(&self) -> bool {
-        self.is_crossed
-    }
-
-    /// Returns true if the channel is known to have made the open restocks.
-    #[must_use]
-    pub const fn is_restock_certain(&self) -> bool {
-        self.is_restock_certain
-    }
-
     /// Notes that the channel has made the restock that is recorded next. If a reading lacks it, that is an edit.
     pub const fn confirm_restock(&mut self) {
         self.is_restock_certain = true;
-    }
-
-    pub(super) const fn mark_busy(&mut self, now: Millis) {
-        self.busy_at = now;
     }
 
     /// Forgets what was known about open units that a reading has closed.

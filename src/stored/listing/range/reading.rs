@@ -118,7 +118,7 @@ impl Listing {
         now: Millis,
     ) -> (Millis, bool) {
         let at = at.filter(|at| *at <= now + CLOCK_AHEAD_MS);
-        let is_crossed = at.unwrap_or(now) <= self.push.overwrites_until() + CLOCK_AHEAD_MS;
+        let is_crossed = at.unwrap_or(now) <= self.push.overwrites_until + CLOCK_AHEAD_MS;
         self.range.busy_at = now;
         self.note_order(units, at.unwrap_or(0), is_crossed);
         let margin = if is_crossed { 0 } else { CLOCK_AHEAD_MS };

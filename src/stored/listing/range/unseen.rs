@@ -18,7 +18,7 @@
 //! reading, the unseen count is -2, and the sum is 0.
 //!
 //! Counts of sales, such as `sold` and the argument of `retract_sale`, are positive. The arguments of `add`, `find`
-//! and `use_leeway` are changes of the channel's quantity: negative for sold or missing units.
+//! and `take` are changes of the channel's quantity: negative for sold or missing units.
 
 use serde::{Deserialize, Serialize};
 
@@ -97,7 +97,7 @@ impl Listing {
         let unseen = (units - self.range.open.sold).min(retractable).max(0);
         // An unseen sale may still lower a later reading. Leeway is the allowance that keeps such a drop from counting
         // as an edit. A sale at another location will cause no drop here, so its leeway ends.
-        self.discrepancy.use_leeway(-unseen);
+        self.discrepancy.leeway.take(-unseen, Millis::MAX);
         // The open and unseen sales that remain. Below zero, units are gone that the order no longer explains.
         let left = retractable + self.range.open.sold - units;
         // It is unknown which sales were this order's. As many as possible stay open, so that a reading may still show them.
