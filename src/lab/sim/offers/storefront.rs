@@ -515,9 +515,11 @@ impl Storefronts {
         storefront.show(sku, quantity, now);
         storefront.edited.insert(sku.into(), EditTruth::Mistake);
         storefront.lowered.extend((quantity < shown).then(|| sku.into()));
+        // A person's adjustment in a real ERP is a reported movement. Without one, either number may be right.
+        let is_erp = storefront.kind.shows_on_hand();
         let event = match shown - quantity {
             ..=0 => StockEvent::Edited { channel, quantity },
-            units if self.layout.divides(&item) => StockEvent::Doubted { channel, units },
+            units if is_erp || self.layout.divides(&item) => StockEvent::Doubted { channel, units },
             units => StockEvent::Lowered { channel, units },
         };
         self.judge(now, &item, &event);
