@@ -83,7 +83,8 @@ fn the_undo_of_an_acceptance_keeps_newer_numbers() {
         shops.answer(0, true);
         shops.edit(shop, second);
         shops.undo();
-        assert_eq!((shops.available(), shops.shown()), (10, [second.min(10); 2]), "{first}");
+        let lowest = second.min(10).min(if shop == 0 { 10 } else { first });
+        assert_eq!((shops.available(), shops.shown()), (10, [lowest; 2]), "{first}");
         let newest = shops.questions().into_iter().find(|question| question.shown == Some(second));
         assert_eq!(
             newest.and_then(|question| question.if_accepted),
