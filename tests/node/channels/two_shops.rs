@@ -379,8 +379,8 @@ async fn a_selection_from_two_shops_is_answered_and_undone() {
         assert_eq!(console.page(page).await.matches("name=\"drift\"").count(), rows, "{page}");
     }
     let reject = format!("/console/stock/off-sale?accept=false&{}", selection[..2].join("&"));
-    let response = console.act(&reject).await;
-    assert!(response.contains("Still open in woo: 1 question"), "{response}");
+    let response = console.act(&format!("{reject}&drift=999999%20woo")).await;
+    assert!(response.contains("Answered: 2 of 3 questions. The others have changed"), "{response}");
     assert_eq!(listed().await, "P-3");
     seller.show(100, 100).await;
     console.act(address(&response, "/console/stock/off-sale/undo")).await;

@@ -16,6 +16,9 @@ use model::channels::{DriftDetails, DriftFilter, DriftsDecision, PushRequest};
 use model::page::{ListPage, Paging};
 use model::stock::{SkuFilters, StockCondition, StockDetails};
 
+/// The reasons why an answer leaves out selected rows.
+const SKIPPED: &str = "have changed, were already answered, or each needs an answer of its own";
+
 #[derive(Template)]
 #[template(path = "stock/off_sale_list.html")]
 struct OffSalePage<'a> {
@@ -91,15 +94,21 @@ pub(super) async fn decide(visit: &Visit) -> Outcome {
         return Err(Rejection::new(format!("Select at least one {what}.")));
     }
     let (mut changes, mut lines) = (Vec::new(), vec![answered(accept).to_string()]);
+    let mut answers = 0_u64;
     for (shop, ids) in by_shop {
         let through = ids.iter().max().copied().unwrap_or_default().to_string();
         let only = Some(ids.iter().map(ToString::to_string).collect());
         let call = calls::decide_drifts(shop, &DriftsDecision { through, accept, only });
-        let decided = visit.fetch(call).await?;
-        changes.extend(decided.change);
-        if decided.left > 0 {
-            lines.push(format!("Still open in {shop}: {}.", counted(decided.left, "question")));
+        if let Some(change) = visit.fetch(call).await?.change {
+            answers += visit.fetch(calls::get_change(&change.to_string())).await?.rows;
+            changes.push(change);
         }
+    }
+    if !drifts.is_empty() {
+        lines.push(format!("Answered: {answers} of {}.", counted(drifts.len(), "question")));
+    }
+    if usize::try_from(answers).is_ok_and(|answers| answers < drifts.len()) {
+        lines.push(format!("The others {SKIPPED}."));
     }
     for ((shop, sku), through) in releases {
         let call = calls::push_channel(shop, &PushRequest::release(sku, through));
@@ -111,9 +120,7 @@ pub(super) async fn decide(visit: &Visit) -> Outcome {
     let done = Done::new(lines.join(" "));
     match changes[..] {
         // A refusal would leave outdated rows on the page.
-        [] => Ok(Done::new(
-            "Nothing was decided. The selected rows have changed, were already answered, or each needs an answer of its own.",
-        ).into()),
+        [] => Ok(Done::new(format!("Nothing was decided. The selected rows {SKIPPED}.")).into()),
         [change] => Ok(undoable(done, Some(change)).into()),
         _ => {
             let ids: Vec<_> = changes.iter().map(ToString::to_string).collect();
