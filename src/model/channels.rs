@@ -378,9 +378,12 @@ pub struct DriftDetails {
     /// The units that are available there. Accepting the drift adds its `units`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub available: Option<i64>,
-    /// Missing units that stay off sale on all channels until the decision.
+    /// Missing units that stay off sale on all channels until the decision, beyond those of older drifts.
     #[serde(default)]
     pub withheld: i64,
+    /// The sum of `withheld` over the SKU's drifts about the same locations.
+    #[serde(default)]
+    pub withheld_total: i64,
     /// True if the level follows the ERP, so that a decision is optional.
     #[serde(default)]
     pub followed: bool,
@@ -403,6 +406,13 @@ impl DriftDetails {
     #[must_use]
     pub fn time(&self) -> &str {
         self.shown_at.as_deref().unwrap_or(&self.since)
+    }
+
+    /// Returns true if another drift keeps units off sale after this one is rejected.
+    #[must_use]
+    pub fn leaves_units_withheld(&self) -> bool {
+        self.withheld_total > self.withheld
+            && self.if_rejected < self.on_sale.map(|units| units + self.withheld_total)
     }
 
     /// The stock that a person counts if the shop is right, and its drift cannot be accepted.

@@ -114,9 +114,19 @@ pub(crate) fn details(data: &Data, id: &ListingId) -> Option<DriftDetails> {
         sells_from: sources.unwrap_or_default().to_vec(),
         available: sources.map(|sources| data.available_in(sku, sources)),
         withheld: of_shop.map_or(0, |question| question.withheld),
+        withheld_total: sources.map_or(0, |sources| withheld_at(data, sku, sources)),
         followed: is_followed(data, id),
         listing: if key.is_first() { None } else { listing.map(|listing| listing.spec.id) },
     })
+}
+
+/// The units that all drifts of a SKU keep off sale at some locations.
+fn withheld_at(data: &Data, sku: &str, sources: &[String]) -> i64 {
+    let listings = data.stock.get(sku).into_iter().flat_map(|stock| stock.listings.packed());
+    listings
+        .filter(|(key, listing)| data.sources_of(key, listing) == sources)
+        .map(|(key, _)| data.withheld(&key, sku))
+        .sum()
 }
 
 /// The drifts of a SKU's listings in shops.

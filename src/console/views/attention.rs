@@ -325,9 +325,8 @@ async fn decide(visit: &Visit) -> Outcome {
     };
     // A decision on an ERP's quantity is no change.
     let done = match (change, accept) {
-        (Some(_), _) => super::stock::off_sale::answered(accept),
         (None, true) => "The difference is applied.",
-        (None, false) => "Your stock stays as it is.",
+        _ => super::stock::off_sale::answered(accept),
     };
     Ok(super::changes::undoable(Done::new(done), change).into())
 }

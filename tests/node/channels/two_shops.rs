@@ -313,13 +313,25 @@ async fn an_answer_to_an_outdated_question_leads_to_the_current_one() {
         console.page("stock/questions").await.contains("is being checked")
     })
     .await;
-    seller.edit(&seller.woo, SKU, 85).await;
+    let older = seller.edit(&seller.woo, SKU, 85).await;
     let answer = address(&page, "/console/attention/difference");
     let response = console.act(&format!("{answer}&accept=true")).await;
     assert!(response.contains("has changed, or the question was already answered"), "{response}");
     let page = console.page("stock/questions").await;
     assert!(page.contains("woo showed 85 of") && !page.contains("is being checked"), "{page}");
     assert_eq!(seller.node().get("/v1/stock/P-1").await["on_hand"], 100);
+
+    // The lower number of a second shop holds after either answer to the older question.
+    seller.show(85, 85).await;
+    seller.edit(&seller.store, SKU, 80).await;
+    seller.show(80, 80).await;
+    let page = console.page("stock/questions").await;
+    assert_eq!(page.matches("On sale now: 80, with 20 off sale").count(), 2, "{page}");
+    assert_eq!(page.matches("Another question about this product").count(), 1, "{page}");
+    let id = older["id"].as_str().unwrap();
+    let reject = format!("/console/attention/difference?drift={id}&accept=false");
+    let response = console.act(&reject).await;
+    assert!(response.contains("Your stock stays as it is."), "{response}");
     seller.close().await;
 }
 

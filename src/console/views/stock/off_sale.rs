@@ -69,11 +69,7 @@ pub(super) async fn questions(visit: &Visit) -> Outcome {
 
 /// The result of an answer about a shop's quantity.
 pub(in crate::views) const fn answered(accept: bool) -> &'static str {
-    if accept {
-        "The shop's number is counted."
-    } else {
-        "Your stock stays as it is, and is on sale."
-    }
+    if accept { "The shop's number is counted." } else { "Your stock stays as it is." }
 }
 
 /// Answers the selected questions, with one change for each shop. "My stock is right" also releases the selected units.
