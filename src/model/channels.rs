@@ -375,7 +375,10 @@ pub struct DriftDetails {
     /// The locations that a shop's listing sells from.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sells_from: Vec<String>,
-    /// The units that are available there. Accepting the drift adds its `units`.
+    /// The number of locations where the SKU has a level. For a kit, the highest number among its components.
+    #[serde(default)]
+    pub location_count: usize,
+    /// The units that are available at `sells_from`. Accepting the drift adds its `units`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub available: Option<i64>,
     /// Missing units that stay off sale on all channels until the decision, beyond those of older drifts.

@@ -95,6 +95,9 @@ pub(crate) fn details(data: &Data, id: &ListingId) -> Option<DriftDetails> {
     let cause = if is_overtaken { Some(NEWER_DECREASE) } else { reason };
     let of_shop = key.location().is_none().then_some(&question);
     let refused_at = sources.filter(|_| of_shop.is_some() && question.if_accepted.is_none());
+    let parts = data.stocked_parts(sku);
+    let stocks = parts.iter().filter_map(|(part, _)| data.stock.get(part.as_str()));
+    let location_count = stocks.map(|stock| stock.levels.len()).max().unwrap_or(0);
     Some(DriftDetails {
         id: question.number.to_string(),
         channel: channel.into(),
@@ -112,6 +115,7 @@ pub(crate) fn details(data: &Data, id: &ListingId) -> Option<DriftDetails> {
         location: key.location().map(Into::into),
         cause: of_erp.or(cause.map(Into::into)),
         sells_from: sources.unwrap_or_default().to_vec(),
+        location_count,
         available: sources.map(|sources| data.available_in(sku, sources)),
         withheld: of_shop.map_or(0, |question| question.withheld),
         withheld_total: sources.map_or(0, |sources| withheld_at(data, sku, sources)),

@@ -269,7 +269,7 @@ async fn a_small_difference_is_shown_and_raises_no_alert() {
     let product = console.page("stock/sku?sku=P-1").await;
     assert!(product.contains("My stock is right: 100 on sale"), "{product}");
     assert!(
-        product.contains("The shop sells it from") && !product.contains("are held for"),
+        !product.contains("The shop sells it from") && !product.contains("are held for"),
         "{product}"
     );
     for command in [&["stock", "get", SKU][..], &["stock", "explain", "store", SKU]] {
