@@ -387,6 +387,9 @@ pub struct DriftDetails {
     /// The sum of `withheld` over the SKU's drifts about the same locations.
     #[serde(default)]
     pub withheld_total: i64,
+    /// The quantity that the shop shows now, once its surplus was set back. Null while the shop keeps the surplus.
+    #[serde(default)]
+    pub set_back_to: Option<i64>,
     /// True if the level follows the ERP, so that a decision is optional.
     #[serde(default)]
     pub followed: bool,

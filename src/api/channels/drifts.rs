@@ -95,6 +95,12 @@ pub(crate) fn details(data: &Data, id: &ListingId) -> Option<DriftDetails> {
     let cause = if is_overtaken { Some(NEWER_DECREASE) } else { reason };
     let of_shop = key.location().is_none().then_some(&question);
     let refused_at = sources.filter(|_| of_shop.is_some() && question.if_accepted.is_none());
+    let overwritten = listing.as_ref().filter(|listing| {
+        let is_kept = drift.edit.kept > 0
+            || listing.discrepancy.unexplained().edits().any(|found| found.note.is_kept);
+        drift.units > 0 && !is_kept && listing.range.shown() < question.shown
+    });
+    let set_back_to = overwritten.and_then(|listing| listing.range.shown());
     let parts = data.stocked_parts(sku);
     let stocks = parts.iter().filter_map(|(part, _)| data.stock.get(part.as_str()));
     let location_count = stocks.map(|stock| stock.levels.len()).max().unwrap_or(0);
@@ -119,6 +125,7 @@ pub(crate) fn details(data: &Data, id: &ListingId) -> Option<DriftDetails> {
         available: sources.map(|sources| data.available_in(sku, sources)),
         withheld: of_shop.map_or(0, |question| question.withheld),
         withheld_total: sources.map_or(0, |sources| withheld_at(data, sku, sources)),
+        set_back_to,
         followed: is_followed(data, id),
         listing: if key.is_first() { None } else { listing.map(|listing| listing.spec.id) },
     })

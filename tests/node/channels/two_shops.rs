@@ -350,6 +350,11 @@ async fn each_answer_gives_the_quantity_that_its_question_showed() {
     let console = Browser::sign_in(seller.node(), TOKEN).await;
     let page = console.page("stock/sku?sku=P-1").await;
     assert_eq!(page.matches("The shop is right: 125 on sale").count(), 2, "{page}");
+    until_true("both questions say that their shop was set back", async || {
+        let page = console.page("stock/questions").await;
+        page.matches("The shop was set back, and now shows 100.").count() == 2
+    })
+    .await;
     let mut changes = Vec::new();
     while let Some(drift) = seller.node().list("/v1/drifts", 10).await.pop() {
         let accept = format!("/v1/drifts/{}/accept", drift["id"].as_str().unwrap());
