@@ -268,6 +268,7 @@ async fn a_small_difference_is_shown_and_raises_no_alert() {
     assert!(!home.contains("card good"), "{home}");
     let product = console.page("stock/sku?sku=P-1").await;
     assert!(product.contains("My stock is right: 100 on sale"), "{product}");
+    assert!(!product.contains("not updated yet"), "{product}");
     assert!(
         !product.contains("The shop sells it from") && !product.contains("are held for"),
         "{product}"
