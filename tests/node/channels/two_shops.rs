@@ -333,6 +333,8 @@ async fn an_answer_to_an_outdated_question_leads_to_the_current_one() {
     let reject = format!("/console/attention/difference?drift={id}&accept=false");
     let response = console.act(&reject).await;
     assert!(response.contains("Your stock stays as it is."), "{response}");
+    let changes = seller.node().list("/v1/changes", 10).await;
+    assert_eq!(changes[0]["name"], "Overruled woo", "no note follows the change");
     seller.close().await;
 }
 
