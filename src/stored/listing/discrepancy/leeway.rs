@@ -5,12 +5,12 @@
 //! fetched from the channel) between two events is matched with the wrong event, and the opposite
 //! difference appears later.
 //!
-//! Without leeway, `alarms` finds questions that no edit has caused.
-//!
 //! Such a difference waits for orders and is corrected like any other, but it does not prove a
 //! manual edit. So the leeway excuses it from becoming a [question](crate::sync::drift).
 //! Example: a leeway of 2 missing units excuses 1 or 2 missing units, and no
 //! part of 3.
+//!
+//! Without the leeway of orders, or that of absorbed units, `alarms` finds questions that no edit has caused.
 
 use alloc::vec::Vec;
 
@@ -158,8 +158,8 @@ impl Listing {
         let earlier = &mut self.discrepancy.earlier_sales;
         let included = unseen.clamp(0, *earlier);
         *earlier = (*earlier - included).min(self.range.open().sold);
-        if unseen < 0 {
-            // The restock that the reading lacks may have been made, and be a part of an edit or hide a sale.
+        if unseen < 0 || is_ambiguous {
+            // A restock that the reading lacks, or an unanswered push, may be a part of an edit or hide a sale.
             self.discrepancy.mark_overlap(Overlap::Inexact, 0);
         }
         // An overwritten sale never lowers the listing, so its leeway would only excuse an edit.
@@ -168,12 +168,6 @@ impl Listing {
             self.record_absorbed(rest, now);
         }
         self.range.end_crossing();
-        if is_ambiguous {
-            self.discrepancy.mark_overlap(Overlap::Inexact, 0);
-            // No reading tells which of these units the unanswered push moved.
-            self.record_absorbed(UNKNOWN_UNITS_MAX, now);
-            self.record_absorbed(-UNKNOWN_UNITS_MAX, now);
-        }
         if self.discrepancy.overwrite == before.discrepancy.overwrite
             && self.missing() < before.missing()
         {
