@@ -4,6 +4,8 @@
 //! 6, any quantity from 6 to 10 is expected. Once the listing is read or set after the timeout, the
 //! push is only remembered as [`LatePushRange`]. A *feed* is a bulk upload, and has a longer timeout than a
 //! single call.
+//!
+//! Without that memory, the push of `edits::a_quantity_that_lands_late_needs_no_person` becomes a question.
 
 use serde::{Deserialize, Serialize};
 

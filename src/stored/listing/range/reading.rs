@@ -4,6 +4,9 @@
 //! a listing shows 10, and an order of 2 arrives. The channel now shows 8, or 10 if the last push
 //! overwrote the sale. Any reading from 8 to 10 is expected. A reading of 7 finds 1 unit *missing*,
 //! which counts as sold while its order is awaited.
+//!
+//! An order explains no reading from before its time. Otherwise it would pass for an edit of its size, as tests in `edits` show.
+//! It is *crossed* if a push may have overwritten it. Without that distinction, the oracle finds offers that are wrong at rest.
 
 use serde::{Deserialize, Serialize};
 

@@ -4,6 +4,8 @@
 //! missing like any others, because they may be sold. If no order explains them, they are the lost push and no edit.
 //!
 //! The expected range is not widened, because that would hide edits and sales of every smaller size.
+//!
+//! Without this, the late update of `edits::a_difference_that_lands_late_needs_no_person` becomes a question.
 
 use serde::{Deserialize, Serialize};
 

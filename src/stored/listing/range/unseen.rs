@@ -19,6 +19,8 @@
 //!
 //! Counts of sales, such as `sold` and the argument of `retract_sale`, are positive. The arguments of `add`, `find`
 //! and `take` are changes of the channel's quantity: negative for sold or missing units.
+//!
+//! Without this, the oracle finds raises above the stock, and offers that are wrong at rest.
 
 use serde::{Deserialize, Serialize};
 

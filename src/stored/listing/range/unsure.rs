@@ -3,6 +3,8 @@
 //! Some shops take the components of a kit off sale, and others do not. An order that names none of a SKU's listings was sold
 //! at any of them. So a lower reading is either that order, or another sale whose order is on its way. Such units are
 //! [in doubt](Listing::doubtful): they raise no question and lower nothing, but no listing is raised by them.
+//!
+//! Without this, the script `links::several_listings` raises a listing by a unit that may be sold.
 
 use serde::{Deserialize, Serialize};
 
