@@ -172,8 +172,8 @@ impl Engine {
             if is_counted || is_asked && edit.units > 0 {
                 listing.discrepancy.earlier_sales += sold;
             }
-            if is_asked && restocked > 0 && edit.units < 0 {
-                listing.range.confirm_restock();
+            if is_asked && edit.units < 0 {
+                listing.range.confirm_restock(restocked);
             }
         });
         if is_counted && restocked > 0 {

@@ -87,7 +87,7 @@ pub struct ListingRecord<'a> {
     #[serde(with = "formats::since_6")]
     pub is_crossed: bool,
     #[serde(with = "formats::since_6")]
-    pub is_restock_certain: bool,
+    pub certain_restocks: i64,
 }
 
 impl From<ListingRecord<'_>> for Listing {
@@ -153,7 +153,7 @@ impl Serialize for Listing {
             busy_at: range.busy_at,
             overwrites_until: push.overwrites_until,
             is_crossed: range.is_crossed,
-            is_restock_certain: range.is_restock_certain,
+            certain_restocks: range.certain_restocks,
         };
         record.serialize(serializer)
     }

@@ -44,11 +44,13 @@ impl Engine {
         complete_version: u64,
     ) {
         let Some(sku) = line.sku.as_ref() else { return };
-        if line.implied(complete_version).net() == line.moved.net() {
+        let available = |(committed, on_hand): (i64, i64)| on_hand - committed;
+        let units = available(line.implied(complete_version).net()) - available(line.moved.net());
+        if units <= 0 {
             return;
         }
         if let [id] = &self.meant(channel, sku, &line.location, line.listing.as_deref())[..] {
-            self.change_listing(id, |listing| listing.range.confirm_restock());
+            self.change_listing(id, |listing| listing.range.confirm_restock(units));
         }
     }
 

@@ -104,9 +104,7 @@ impl Engine {
             return false;
         }
         let rest = self.change_listing(id, |listing| {
-            if units > 0 {
-                listing.range.confirm_restock();
-            }
+            listing.range.confirm_restock(units);
             listing.moved(units, None, now)
         });
         self.record_explained(id, units, rest.unwrap_or(0), Some(found.since));

@@ -16,6 +16,7 @@ use state::command::reply::PushStep;
 use state::command::{Command, Fact, Settled};
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, SECOND_MS};
+use state::order::OrderTraits;
 use state::sync::checkout::{Cart, CartLine, CheckoutRequest, CheckoutStep, CheckoutVerdict};
 use state::sync::drift::{AskReason, Question, ShopDecision};
 use state::sync::edits::EditMode::{self, Accept, Ask, Overwrite};
@@ -838,6 +839,42 @@ fn orders_that_cross_a_push_do_not_change_a_waiting_edit() {
     }
 }
 
+// The restock opened again with the end of the push, and the next reading lacked it. So did the skipped one beside it.
+#[test]
+fn a_confirmed_restock_is_awaited_once_and_alone() {
+    for mode in [Mode::Shared, Mode::Split] {
+        for is_during_push in [true, false] {
+            let mut shops = Shops::of_kind("shopify", Ask, 1, 40);
+            shops.node.apply(common::put_policies(vec![policy(mode, &[("a", 1), ("b", 1)], &[])]));
+            shops.rest();
+            (0..2).for_each(|_| shops.sell(0, 1));
+            shops.rest();
+            let cancel = |shops: &mut Shops, order: usize, restocks: bool| {
+                let change = OrderChange::Cancel { restocks };
+                let mut fact = shops.stores[0].change(order, change, shops.node.now).unwrap();
+                let Fact::Image { traits, .. } = &mut fact else { panic!("{fact:?}") };
+                *traits = OrderTraits { is_restocked: restocks, ..Default::default() }.boxed();
+                shops.deliver(0, vec![fact]);
+            };
+            if is_during_push {
+                shops.receive(10);
+                let step = shops.node.intend("a", &shops.sku).unwrap();
+                let intent = (shops.node.epoch("a"), shops.node.index);
+                cancel(&mut shops, 0, true);
+                let PushStep::Push { quantity, from, revision, .. } = step else { panic!() };
+                shops.overwrite(0, quantity);
+                let result = Settled::Followed { read: from + 1, quantity };
+                shops.node.apply(common::settle("a", intent, &shops.sku, revision, result));
+            } else {
+                cancel(&mut shops, 0, true);
+                cancel(&mut shops, 1, false);
+            }
+            (0..8).for_each(|_| shops.rest());
+            assert_eq!(shops.drifts(), [], "{mode:?}, {is_during_push}");
+        }
+    }
+}
+
 impl Shops {
     /// Begins a push of this difference from 10 units in the first shop, which does not add it yet. Returns its revision too.
     fn stalled(edits: EditMode, units: i64) -> (Self, u64) {
@@ -1028,7 +1065,7 @@ fn a_certain_restock_that_no_reading_shows_is_an_edit() {
         let cancel = OrderChange::Cancel { restocks: false };
         let mut cancelled = shops.stores[0].change(0, cancel, shops.node.now).unwrap();
         let Fact::Image { traits, .. } = &mut cancelled else { unreachable!() };
-        *traits = state::order::OrderTraits { is_restocked, ..Default::default() }.boxed();
+        *traits = OrderTraits { is_restocked, ..Default::default() }.boxed();
         shops.deliver(0, vec![cancelled]);
         shops.rest();
         assert_eq!(shops.shown(), [if is_restocked { 8 } else { 10 }; 2]);

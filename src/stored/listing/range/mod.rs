@@ -61,10 +61,10 @@ pub struct ExpectedRange {
     committed: CommittedUnits,
     /// When the last of its orders arrived, or a push last lowered it.
     pub(super) busy_at: Millis,
-    /// Returns true if a push may have overwritten some of the open units.
+    /// True if a push may have overwritten some of the open units.
     pub(super) is_crossed: bool,
-    /// Returns true if the channel is known to have made the open restocks.
-    pub(super) is_restock_certain: bool,
+    /// The open restocked units that the channel is known to have put back.
+    pub(super) certain_restocks: i64,
 }
 
 impl ExpectedRange {
@@ -89,7 +89,7 @@ impl ExpectedRange {
             committed: record.committed,
             busy_at: record.busy_at,
             is_crossed: record.is_crossed,
-            is_restock_certain: record.is_restock_certain,
+            certain_restocks: record.certain_restocks,
         }
     }
 
@@ -167,15 +167,15 @@ impl ExpectedRange {
         self.unsure
     }
 
-    /// Notes that the channel has made the restock that is recorded next. If a reading lacks it, that is an edit.
-    pub const fn confirm_restock(&mut self) {
-        self.is_restock_certain = true;
+    /// Notes that the channel has put back the `units` that are recorded next. If a reading lacks them, that is an edit.
+    pub fn confirm_restock(&mut self, units: i64) {
+        self.certain_restocks = (self.certain_restocks + units.max(0)).min(limits::LEVEL_MAX);
     }
 
     /// Forgets what was known about open units that a reading has closed.
-    pub(super) const fn end_crossing(&mut self) {
+    pub(super) fn end_crossing(&mut self) {
         self.is_crossed &= !self.open.is_empty();
-        self.is_restock_certain &= self.open.restocked > 0;
+        self.certain_restocks = self.certain_restocks.min(self.open.restocked);
     }
 
     /// Has the listing read before it is trusted again.
@@ -213,6 +213,8 @@ impl ExpectedRange {
     /// Records that the channel applied a push. Only the orders that arrived since its request stay open.
     pub(super) fn confirm(&mut self, quantity: i64, now: Millis) {
         self.shown = Some(quantity);
+        // A restock that a reading has shown may open again, and is then no longer awaited.
+        self.certain_restocks = self.certain_restocks.min(self.open.restocked);
         self.open = self.since_request;
         self.unsure.read(0, 0);
         self.must_read = !self.open.is_empty() || self.unsure.open() > 0;

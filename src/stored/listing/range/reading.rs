@@ -92,10 +92,9 @@ impl Listing {
         let surplus = self.discrepancy.unexplained().surplus();
         let is_exact = surplus.is_some_and(|found| found.note.overlap != Overlap::Inexact);
         let mut rest = self.discrepancy.unexplained_mut().explain_since(since, units);
-        if units > 0 {
+        if is_exact && rest != units {
             // A reading has shown a part of the restock.
-            self.range.is_restock_certain |= is_exact && rest != units && rest > 0;
-            self.range.is_restock_certain &= !is_crossed;
+            self.range.confirm_restock(rest);
         }
         self.range.is_crossed |= is_crossed && rest != 0;
         rest -= self.reopen_purchases(rest, now);
@@ -108,6 +107,10 @@ impl Listing {
         rest += self.sold_instead_of_late_push((-rest).max(0), now);
         self.range.since_request.add(units);
         self.range.open.add(rest);
+        if units > 0 {
+            let awaited = if is_crossed { 0 } else { self.range.open.restocked };
+            self.range.certain_restocks = self.range.certain_restocks.min(awaited);
+        }
         self.range.must_read |= rest != 0;
         rest
     }
@@ -231,11 +234,11 @@ impl Listing {
             let missed = restocked - (quantity - without_unsure).max(0);
             self.move_test(-missed.max(0));
             // A restock below 0 may not show in a reading.
-            if self.range.is_restock_certain && missed > 0 && shown > self.range.open.sold {
-                self.discrepancy.unexplained_mut().find(-missed, now, terms.timeout_ms);
-            } else {
-                self.discrepancy.unexplained_mut().miss_restock(missed, now);
-            }
+            let may_show = shown > self.range.open.sold;
+            let certain = if may_show { self.range.certain_restocks } else { 0 };
+            let skipped = missed.min((restocked - certain).max(0));
+            self.discrepancy.unexplained_mut().miss_restock(skipped, now);
+            self.discrepancy.unexplained_mut().find(skipped - missed, now, terms.timeout_ms);
         }
         // Only orders that arrived after the request stay open, as far as the reading may still lack them.
         self.range.open = OpenUnits {
