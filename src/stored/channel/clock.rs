@@ -5,7 +5,10 @@
 use serde::{Deserialize, Serialize};
 
 use crate::Millis;
-use crate::limits::{CLOCK_AHEAD_MS, CLOCKS_APART_MS, HOUR_MS};
+use crate::limits::{CLOCKS_APART_MS, HOUR_MS};
+
+/// An event that seems to arrive sooner than this was dated by a clock that is ahead.
+const TRAVEL_MIN_MS: Millis = 500;
 
 /// The largest recent lead. A clock that is behind cannot be told from slow webhooks, and counts as right.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,19 +18,21 @@ pub struct ClockLead {
 }
 
 impl ClockLead {
-    /// The lead after an event that arrived before its own time `at`. `None` if the event changes nothing.
+    /// The lead after an event of the time `at`. `None` if the event changes nothing.
     #[must_use]
     pub fn after(self, at: Millis, received: Millis) -> Option<Self> {
-        let lead = at.checked_sub(received).filter(|by| (1..=CLOCKS_APART_MS).contains(by))?;
-        // The event also took time to arrive.
-        let lead = lead + CLOCK_AHEAD_MS;
+        let sent = received.saturating_sub(TRAVEL_MIN_MS);
+        let early = at.checked_sub(sent).filter(|by| (1..=CLOCKS_APART_MS).contains(by))?;
+        // Not even the quickest event may have been that quick.
+        let lead = early + TRAVEL_MIN_MS;
         (lead > self.lead || received >= self.until)
-            .then_some(Self { lead, until: received + HOUR_MS })
+            .then_some(Self { lead, until: received.saturating_add(HOUR_MS) })
     }
 
     /// A time of the channel by the cluster's clock.
     #[must_use]
     pub const fn correct(self, at: Millis) -> Millis {
-        if at < self.until + self.lead { at.saturating_sub(self.lead) } else { at }
+        let corrected = at.saturating_sub(self.lead);
+        if corrected < self.until { corrected } else { at }
     }
 }

@@ -10,7 +10,7 @@ use types::fact::WriteOrigin;
 
 use crate::Millis;
 use crate::limits::{CLOCK_AHEAD_MS, LEVEL_MAX, QUIET_AFTER_MS, SECOND_MS};
-use crate::listing::{Difference, Discrepancy, Listing};
+use crate::listing::{Discrepancy, Listing};
 
 /// How far orders and pushes may have affected an edit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -33,7 +33,7 @@ pub struct EditNote {
     pub offset: i64,
     /// The units by which the listing was lowered for other listings; never negative.
     pub lowered: i64,
-    /// Units that may have been sold before the reading. They belong to the difference unless a later one finds them gone.
+    /// Units that may have been sold before the reading, and so may hide a part of a surplus.
     earlier_sales: i64,
     /// True if the listing showed its `max`, and so not its earlier decreases.
     pub is_capped: bool,
@@ -148,22 +148,14 @@ impl Listing {
         } else {
             at.saturating_sub(CLOCK_AHEAD_MS)
         };
-        // By a clock that is slightly ahead, the order of missing units looks later than their reading.
-        let just_before = at.saturating_sub(CLOCK_AHEAD_MS)..at;
-        let is_meant = |found: &&mut Difference| {
-            if found.units > 0 {
-                earlier_than <= found.since
-            } else {
-                is_crossed && just_before.contains(&found.since)
-            }
-        };
-        if let Some(found) = self.discrepancy.unexplained.edits_mut().find(is_meant) {
+        let mut edits = self.discrepancy.unexplained.edits_mut();
+        if let Some(found) = edits.find(|found| found.units > 0 && earlier_than <= found.since) {
             found.note.earlier_sales += (-units).max(0);
         }
     }
 
     /// Notes the quantity `read` on the difference that it has caused. `unseen` sold units were not found gone, and join a
-    /// difference that may include them. Returns the rest of them.
+    /// surplus that they may have hidden. Returns the rest of them.
     pub(crate) fn note_reading(
         &mut self,
         before: &Self,
@@ -180,13 +172,11 @@ impl Listing {
             Overlap::Quiet
         };
         let is_reported = self.range.reported().is_some_and(|(quantity, _)| quantity == read);
-        let mut explained = None;
         for found in self.discrepancy.unexplained.edits_mut() {
             let note = &mut found.note;
             if found.since == now && note.shown.is_none() {
                 (note.shown, note.overlap) = (Some(read.clamp(-LEVEL_MAX, LEVEL_MAX)), overlap);
-                note.is_reported = is_reported;
-                note.earlier_sales = if found.units > 0 { range.open().sold } else { 0 };
+                (note.is_reported, note.earlier_sales) = (is_reported, range.open().sold);
             }
             // A first count is a level, so nothing hides a part of it.
             if found.units > 0 && !self.discrepancy.uncounted {
@@ -199,14 +189,7 @@ impl Listing {
                     found.units += hidden;
                 }
                 unseen -= hidden;
-            } else if note.earlier_sales > 0 {
-                let sold = unseen.clamp(0, note.earlier_sales);
-                note.earlier_sales = (note.earlier_sales - sold).min(self.range.open().sold);
-                explained = explained.or((sold > 0).then_some((found.since, sold)));
             }
-        }
-        if let Some((since, sold)) = explained {
-            unseen -= sold + self.discrepancy.unexplained.explain_since(since, -sold);
         }
         unseen
     }
