@@ -279,7 +279,7 @@ async fn a_former_default_location_is_set_to_zero() {
     say(node, "channel connect shop --set api.location_id=70002").await.unwrap();
     shows([0, 8]).await;
     assert_eq!(node.get("/v1/stock/MUG").await["available"], 8);
-    assert_eq!(node.get("/v1/drifts").await["drifts"], json!([]));
+    assert_eq!(node.list("/v1/drifts", 10).await.len(), 0);
 }
 
 // Pushes follow the file at once, and the cluster would never learn of the change.

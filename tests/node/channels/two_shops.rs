@@ -27,12 +27,16 @@ impl Seller {
 
     /// Opens both shops, with further settings for their channels.
     async fn open_with(settings: &str) -> Self {
+        Self::open_kind(ShopKind::Shopify, settings).await
+    }
+
+    async fn open_kind(store_kind: ShopKind, settings: &str) -> Self {
         let item = |n: u64| ShopItem { sku: format!("P-{n}"), listing: 100 + n, units: 100 };
         let open = async |name, kind| {
             let items = (1..=12).map(item).collect();
             SimulatedShop::start(ShopOptions { items, ..ShopOptions::new(name, kind) }).await
         };
-        let store = open("store", ShopKind::Shopify).await.unwrap();
+        let store = open("store", store_kind).await.unwrap();
         let woo = open("woo", ShopKind::WooCommerce).await.unwrap();
         let section = |shop| {
             let rate = "rate = { per_second = 50, burst = 50 }";
@@ -302,7 +306,8 @@ async fn a_small_difference_is_shown_and_raises_no_alert() {
 // A second decrease waits for orders before it replaces the question. A page that is open meanwhile has old numbers.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_answer_to_an_outdated_question_leads_to_the_current_one() {
-    let seller = Seller::open().await;
+    // Shopify's missing units would wait three minutes for their orders.
+    let seller = Seller::open_kind(ShopKind::WooCommerce, "").await;
     seller.edit(&seller.woo, SKU, 90).await;
     seller.show(90, 90).await;
     let console = Browser::sign_in(seller.node(), TOKEN).await;
