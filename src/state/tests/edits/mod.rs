@@ -875,6 +875,26 @@ fn a_confirmed_restock_is_awaited_once_and_alone() {
     }
 }
 
+// The reading of 9 has both the sale and the restock. The restock stayed open, and the next reading lacked it.
+#[test]
+fn a_restock_that_a_reading_may_include_is_not_awaited() {
+    let mut shops = Shops::of_kind("shopify", Ask, 1, 12);
+    shops.sell(0, 2);
+    shops.rest();
+    shops.sell(0, 3);
+    shops.poll(0);
+    assert_eq!(shops.node.intend("a", &shops.sku), Some(PushStep::Observe));
+    let intent = (shops.node.epoch("a"), shops.node.index);
+    let cancel = OrderChange::Cancel { restocks: true };
+    let mut fact = shops.stores[0].change(0, cancel, shops.node.now).unwrap();
+    let Fact::Image { traits, .. } = &mut fact else { panic!("{fact:?}") };
+    *traits = OrderTraits { is_restocked: true, ..Default::default() }.boxed();
+    shops.deliver(0, vec![fact]);
+    shops.node.apply(common::settle("a", intent, &shops.sku, 0, Settled::Observed(9)));
+    shops.rest();
+    shops.assert(9, &[]);
+}
+
 impl Shops {
     /// Begins a push of this difference from 10 units in the first shop, which does not add it yet. Returns its revision too.
     fn stalled(edits: EditMode, units: i64) -> (Self, u64) {

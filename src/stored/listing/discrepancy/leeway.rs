@@ -57,7 +57,7 @@ impl ListingLeeway {
     }
 
     /// The most units with this sign that it excuses for a reading at `found_at`.
-    fn covered(&self, sign: i64, found_at: Millis) -> i64 {
+    pub(crate) fn covered(&self, sign: i64, found_at: Millis) -> i64 {
         let earlier = self.0.iter().filter(|excused| excused.since <= found_at);
         earlier.map(|excused| (excused.units * sign).max(0)).sum()
     }

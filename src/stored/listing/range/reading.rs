@@ -233,9 +233,12 @@ impl Listing {
             let restocked = self.range.open.restocked - since.restocked;
             let missed = restocked - (quantity - without_unsure).max(0);
             self.move_test(-missed.max(0));
-            // A restock below 0 may not show in a reading.
-            let may_show = shown > self.range.open.sold;
-            let certain = if may_show { self.range.certain_restocks } else { 0 };
+            // A restock below 0 may not show in a reading. An earlier reading may have taken it for a sale that did not happen,
+            // or for a lost push.
+            let may_show = shown > self.range.open.sold && self.range.unanswered.is_none();
+            let absorbed = self.discrepancy.leeway.covered(-1, now);
+            let certain =
+                if may_show { (self.range.certain_restocks - absorbed).max(0) } else { 0 };
             let skipped = missed.min((restocked - certain).max(0));
             self.discrepancy.unexplained_mut().miss_restock(skipped, now);
             self.discrepancy.unexplained_mut().find(skipped - missed, now, terms.timeout_ms);
