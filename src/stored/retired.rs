@@ -15,11 +15,10 @@ pub type EditBalance = Option<(i64, [i64; 2], Option<Millis>, Millis)>;
 pub type RecentEdits = (Vec<(Millis, ListingId)>, Option<Millis>);
 pub type Traces = Vec<(Trace, Millis)>;
 
+type MarksOfFormat4 = (Option<i64>, [i64; 3], Millis, i64, bool, i64, [bool; 3], Option<Variant>);
+
 #[derive(Debug, Deserialize)]
-pub struct EditMarks(
-    (Option<i64>, [i64; 3], Millis, i64, bool, i64, [bool; 3], Option<Variant>),
-    #[serde(with = "formats::since_5")] i64,
-);
+pub struct EditMarks(MarksOfFormat4, #[serde(with = "formats::since_5")] i64);
 
 #[derive(Debug, Deserialize)]
 pub struct WriterCounts((u64, usize, usize), #[serde(with = "formats::since_4")] (usize, Millis));

@@ -157,7 +157,7 @@ pub(super) fn differing_listings(data: &Data) -> Option<BTreeMap<String, BTreeSe
         for sku in kits.chain([Id::from(part.as_str())]) {
             let Some(stock) = data.stock.get(sku.as_str()) else { continue };
             for (key, listing) in stock.listings.packed() {
-                if data.sources_of(&key, &listing).iter().any(|at| *at == location) {
+                if data.sources_of(&key, &listing).contains(&location) {
                     listings.entry(key.channel().into()).or_default().insert(key.name(&sku));
                 }
             }

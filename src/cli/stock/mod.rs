@@ -186,7 +186,7 @@ pub(super) struct StockFilterArgs {
     #[arg(long)]
     shortfall: bool,
     /// Only SKUs that are sold out, low on stock, oversold, without a listing and in no bundle, or with units off
-    /// sale. off_sale lists these units with their reasons.
+    /// sale. The last of these also lists the units with their reasons.
     #[arg(long, value_parser = one_of::<StockCondition>())]
     only: Option<OpenEnum<StockCondition>>,
     /// Words that must all be in the SKU, its name or its barcode, in any letter case.

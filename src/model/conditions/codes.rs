@@ -54,6 +54,7 @@ macro_rules! codes {
             }
         }
 
+        #[expect(clippy::too_many_arguments, reason = "one for each parameter of a text")]
         impl Condition {
             $(pub fn $name($($parameter: impl Display),*) -> Self {
                 with_arguments(Code::$code, &[$(&$parameter),*])

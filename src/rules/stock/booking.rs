@@ -376,12 +376,11 @@ impl Engine {
             _ => return,
         };
         let shows_on_hand = channel_state.definition.shows_on_hand();
-        let is_placed = movement.kind == MovementKind::Sale;
-        let at = movement.ordered_at.filter(|_| is_placed).or(movement.occurred);
+        let is_sale = movement.kind == MovementKind::Sale;
+        let at = movement.ordered_at.filter(|_| is_sale).or(movement.occurred);
         let at = self.data.own_time(channel, at);
         let moved = self.moved_by(channel, movement);
-        let paced =
-            if movement.kind == MovementKind::Sale { paced(movement, &moved) } else { None };
+        let paced = if is_sale { paced(movement, &moved) } else { None };
         let now = self.data.now;
         for (id, units) in &moved {
             let (units, is_paced) = (sign * units, paced == Some(id));

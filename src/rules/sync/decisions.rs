@@ -141,7 +141,7 @@ impl Engine {
         let released = self.data.withheld(&id.key, &id.sku);
         for other in self.data.same_stock(id) {
             self.change_listing(&other, |listing| {
-                listing.allow_for_release(released, other == *id)
+                listing.allow_for_release(released, other == *id);
             });
         }
     }
@@ -307,9 +307,9 @@ impl Engine {
             return;
         };
         let missing = listing.missing() - listing.discrepancy.unexplained().overwritten();
-        let held = self.data.withheld_of_stock(id);
+        let before = self.data.withheld_of_stock(id);
         self.put_edit(work, id, Edit::default());
-        let units = held - self.data.withheld_of_stock(id) + missing;
+        let units = before - self.data.withheld_of_stock(id) + missing;
         let places = self.data.spread_adjustment(id, -units).into_iter();
         let places: Vec<(String, i64)> = places.map(|(at, units)| (at.into(), -units)).collect();
         let reason = alloc::format!("missing in {}: off sale until it is counted", id.channel());

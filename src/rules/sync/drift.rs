@@ -273,7 +273,7 @@ impl Engine {
         match drifts.by_listing.get_mut(id).filter(|drift| drift.units == units && units != 0) {
             Some(drift) => drift.edit = settled,
             None => {
-                drifts.store(id, Drift { number: 0, units, since: work.stamp.now, edit: settled })
+                drifts.store(id, Drift { number: 0, units, since: work.stamp.now, edit: settled });
             }
         }
         // In `split`, withheld units come off the listing's own share, and return to it.

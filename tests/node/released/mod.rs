@@ -276,6 +276,10 @@ async fn upgrade_three_nodes(release: Release) {
         warehouse::resume(nodes[0], &responses.credentials["second_factor"], responses.later_s)
             .await;
     }
+    assert_verified(&nodes).await;
+}
+
+async fn assert_verified(nodes: &[&Node]) {
     let verdict = until("all nodes report", async || {
         let verdict = nodes[0].try_get("/cluster/verify?wait_s=20").await?;
         let nodes = verdict["nodes"].as_array().unwrap();

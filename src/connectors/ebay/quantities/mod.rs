@@ -40,7 +40,7 @@ const LEFT_OUT: &str = "eBay's response leaves the item out";
 const NO_ZERO: &str = "eBay refuses a quantity of 0 and goes on selling the listing. Switch on the out-of-stock option \
     in the seller's preferences at eBay, or end the listing there";
 /// The least time between two checks of the out-of-stock option. Each takes a call of the Trading API's daily quota.
-const OPTION_CHECK_EVERY: Duration = Duration::from_mins(10);
+const OPTION_CHECK_EVERY: Duration = Duration::from_secs(600);
 
 /// A client for a seller's inventory.
 pub struct EbayClient {
