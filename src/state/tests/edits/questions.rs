@@ -4,10 +4,12 @@ use memory_shop::OrderChange;
 use state::Reply;
 use state::allocation::policy::Each;
 use state::allocation::{Exposures, Mode};
+use state::changes::{ChangeHeader, ChangeRows, ChangeStep, CountedLevel};
 use state::command::{Command, StockCount};
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, MINUTE_MS, SECOND_MS};
-use state::sync::drift::AskReason;
+use state::listing::ListingId;
+use state::sync::drift::{AskReason, Drift, Drifts, Edit};
 use state::sync::edits::EditMode::{self, Accept, Ask, Overwrite};
 
 use super::Shops;
@@ -92,6 +94,39 @@ fn the_undo_of_an_acceptance_keeps_newer_numbers() {
             "{first}, {shop}"
         );
     }
+}
+
+// A wrong count file ended the question, and its undo left neither.
+#[test]
+fn the_undo_of_a_count_brings_its_question_back() {
+    let mut shops = Shops::with(Ask, 1, 10);
+    shops.edit(0, 0);
+    shops.change(ChangeStep::Begin(ChangeHeader { rows: 1, ..ChangeHeader::default() }));
+    let seen = shops.node.state.data().standing_count("P-0", "main").map_or(0, |count| count.index);
+    let (id, sku, location) = ("1".into(), "P-0".into(), "main".into());
+    let row = CountedLevel { id, sku, location, difference: 0, seen, at: None };
+    let rows = ChangeRows::Levels(vec![row]);
+    shops.change(ChangeStep::Piece { change: shops.node.index, through: 1, rows });
+    shops.rest();
+    shops.assert(10, &[]);
+    shops.undo();
+    assert_eq!((shops.shown(), shops.questions().len()), ([0, 0], 1));
+}
+
+// Release 0.5 stored 45 after 120 and 125, and added up the withheld units of two shops.
+#[test]
+fn upgraded_questions_hold_their_last_number_and_all_withheld_units() {
+    let id = ListingId::parse("a", "P-0");
+    let upgraded = |units: i64, edit: Edit| {
+        let mut drifts = Drifts::default();
+        drifts.store(&id, Drift { number: 0, units, since: 1, edit });
+        drifts.upgrade();
+        drifts.by_listing.get(&id).unwrap().edit
+    };
+    let surplus = upgraded(45, Edit { units: 25, shown: Some(125), ..Edit::default() });
+    assert_eq!(surplus.adjustment(0), 25);
+    let second = upgraded(-2, Edit { units: -2, withheld: 2, shown: Some(2), ..Edit::default() });
+    assert_eq!([0, 6].map(|held| second.off_sale(held)), [2, 8]);
 }
 
 #[test]
