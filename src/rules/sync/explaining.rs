@@ -226,7 +226,7 @@ impl Engine {
                 let is_waiting = !is_counted || waiting.edits().any(|found| is_same(found.units));
                 let rest = if is_waiting { waiting.explain(units) } else { units };
                 if is_counted {
-                    listing.record_absorbed(units - rest, now);
+                    listing.record_absorbed(units - rest, now, now);
                 }
                 // The number includes the units of older questions, which this movement explains first.
                 let own = rest + edit.lowered.min(told).min(-rest).max(0);

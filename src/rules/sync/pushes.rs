@@ -261,7 +261,7 @@ impl Engine {
                     listing.observe_before_write(read, intent, terms, stamp);
                     let push = confirm(listing, InFlight { quantity, from, ..push });
                     // A difference that lands after a sale can end below 0, which a reading may show.
-                    listing.record_absorbed(debt, stamp.now);
+                    listing.record_absorbed(debt, stamp.now, stamp.now);
                     push
                 })
             }

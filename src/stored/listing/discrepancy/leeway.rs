@@ -37,7 +37,7 @@ struct ExcusedUnits {
     /// True if the last reading left no difference with this sign. Until then the units do not end, because each new
     /// order explains the difference, and the next reading finds it again.
     is_settled: bool,
-    /// The time of the order. It excuses no earlier reading.
+    /// When their cause began. They excuse no earlier reading.
     #[serde(with = "formats::since_6")]
     since: Millis,
 }
@@ -68,9 +68,10 @@ impl ListingLeeway {
         of_orders.map(|excused| (-excused.units).max(0)).sum()
     }
 
-    /// Uses up the leeway of absorbed units for as many `units` as it covers, and returns the rest.
-    fn offset(&mut self, mut units: i64) -> i64 {
-        for excused in self.0.iter_mut().rev().filter(|excused| excused.read_after == 0) {
+    /// Uses up the leeway of absorbed units for as many `units` of a reading at `found_at` as it covers, and returns the rest.
+    fn offset(&mut self, mut units: i64, found_at: Millis) -> i64 {
+        let covers = |excused: &ExcusedUnits| excused.read_after == 0 && excused.since <= found_at;
+        for excused in self.0.iter_mut().rev().filter(|excused| covers(excused)) {
             let taken = units.clamp(excused.units.min(0), excused.units.max(0));
             excused.units -= taken;
             units -= taken;
@@ -108,8 +109,8 @@ impl Listing {
     }
 
     /// Adds leeway for the opposite of `units`, a change whose cause was only assumed. If an order
-    /// was the real cause, the opposite change can follow.
-    pub fn record_absorbed(&mut self, units: i64, now: Millis) {
+    /// was the real cause, readings from `since` on can find the opposite change.
+    pub fn record_absorbed(&mut self, units: i64, since: Millis, now: Millis) {
         let (units, until) = (-units, now + LISTED_WITHIN_MS);
         let is_settled = !self.discrepancy.unexplained.may_drift(units);
         self.discrepancy.leeway.add(ExcusedUnits {
@@ -117,7 +118,7 @@ impl Listing {
             read_after: 0,
             until,
             is_settled,
-            since: 0,
+            since,
         });
     }
 
@@ -164,8 +165,8 @@ impl Listing {
         }
         // An overwritten sale never lowers the listing, so its leeway would only excuse an edit.
         if unseen < 0 || !before.range.is_crossed {
-            let rest = self.discrepancy.leeway.offset(unseen - included);
-            self.record_absorbed(rest, now);
+            let rest = self.discrepancy.leeway.offset(unseen - included, now);
+            self.record_absorbed(rest, before.known_at(), now);
         }
         self.range.end_crossing();
         if self.discrepancy.overwrite == before.discrepancy.overwrite
@@ -200,11 +201,11 @@ impl Listing {
             }
             // A skipped restock is far more common than one that lands on top of an edit.
             if found.units <= UNKNOWN_UNITS_MAX {
-                found.units = self.discrepancy.leeway.offset(found.units);
+                found.units = self.discrepancy.leeway.offset(found.units, found.since);
             }
             if (1..=self.missing().min(UNKNOWN_UNITS_MAX)).contains(&found.units) {
                 // Readings have split a sale and a restock in the wrong place.
-                self.record_absorbed(core::mem::take(&mut found.units), now);
+                self.record_absorbed(core::mem::take(&mut found.units), 0, now);
             }
             if self.excuse(found.units, found.since) {
                 found.units = 0;
