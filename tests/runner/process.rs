@@ -14,8 +14,6 @@ const TIMEOUT: Duration = Duration::from_secs(45 * 60);
 const REMINDER: Duration = Duration::from_secs(120);
 /// The start of the lines that `testkit::skip` prints.
 const SKIP_MARK: &str = "skipped: ";
-/// The start of a line about a promise that the product is known to miss.
-const MISS_MARK: &str = "known miss: ";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
@@ -28,7 +26,7 @@ pub(crate) enum Verdict {
 pub(crate) struct Outcome {
     pub(crate) id: String,
     pub(crate) verdict: Verdict,
-    /// All output of a failed test, or the skips and known misses of another.
+    /// All output of a failed test, or the skips of another.
     pub(crate) output: String,
     pub(crate) elapsed: Duration,
     /// This includes the nodes and commands that the test started.
@@ -67,13 +65,12 @@ fn try_run(id: &str, command: &mut Command) -> io::Result<Outcome> {
     log.rewind()?;
     log.read_to_end(&mut bytes)?;
     let text = String::from_utf8_lossy(&bytes);
-    let notes = text.split_inclusive('\n');
-    let notes: String =
-        notes.filter(|line| line.starts_with(SKIP_MARK) || line.starts_with(MISS_MARK)).collect();
-    let (verdict, output) = match (status.success(), notes.contains(SKIP_MARK)) {
+    let skips: String =
+        text.split_inclusive('\n').filter(|line| line.starts_with(SKIP_MARK)).collect();
+    let (verdict, output) = match (status.success(), skips.is_empty()) {
         (false, _) => (Verdict::Failed, format!("{text}{status}")),
-        (true, true) => (Verdict::Skipped, notes),
-        (true, false) => (Verdict::Passed, notes),
+        (true, false) => (Verdict::Skipped, skips),
+        (true, true) => (Verdict::Passed, skips),
     };
     Ok(Outcome { id: id.into(), verdict, output, elapsed: began.elapsed(), cpu })
 }

@@ -41,7 +41,7 @@ impl Report {
         self.outcomes.iter().filter(|outcome| outcome.verdict == verdict).count()
     }
 
-    /// Writes the times, most CPU first. Names the failures, skips and known misses, and prints the total last.
+    /// Writes the times, most CPU first. Names the failures and skips, and prints the total last.
     pub(crate) fn finish(mut self, times: &Path) -> Result<ExitCode> {
         self.outcomes.sort_by_key(|outcome| Reverse(outcome.cpu));
         let mut table = String::from("cpu_s\telapsed_s\ttest\n");
