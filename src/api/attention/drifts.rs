@@ -20,7 +20,7 @@ const NEWEST_MAX: usize = 5;
 
 /// All drifts, newest first.
 pub(super) fn newest_first(data: &Data) -> Vec<(&ListingId, &Drift)> {
-    let mut drifts: Vec<_> = data.drifts.by_listing().entries().iter().collect();
+    let mut drifts: Vec<_> = data.drifts.by_listing.entries().iter().collect();
     drifts.sort_unstable_by_key(|(_, drift)| Reverse(drift.number));
     drifts
 }
@@ -74,7 +74,7 @@ pub(super) fn list(found: &mut Findings, data: &Data) {
 
 /// The condition of the question about a listing.
 pub(crate) fn drift_condition(data: &Data, id: &ListingId) -> Option<Condition> {
-    let drift = data.drifts.by_listing().get(id)?;
+    let drift = data.drifts.by_listing.get(id)?;
     let condition = condition(data, code_of(data, id), details(data, id)?);
     Some(condition.keyed(drift.number).since(drift.since))
 }

@@ -16,7 +16,7 @@ type Levels<'a> = BTreeMap<Id, Vec<&'a Id>>;
 /// Notes the drifts of a master, which need no decision.
 pub(super) fn drifts(found: &mut Findings, state: &State, name: &str) {
     if state.is_master(name) {
-        let drifts = state.data().drifts.by_listing().entries().iter();
+        let drifts = state.data().drifts.by_listing.entries().iter();
         let levels = drifts.filter(|(id, _)| id.key.channel() == name).count();
         if levels > 0 {
             found.add(Condition::erp_replaced(name, levels));
@@ -36,7 +36,7 @@ pub(super) fn unrecorded_shipments(found: &mut Findings, data: &Data) {
         (is_overdue && is_listed).then_some(erp)
     };
     let mut levels = Levels::new();
-    for (id, drift) in data.drifts.by_listing().entries().iter() {
+    for (id, drift) in data.drifts.by_listing.entries().iter() {
         if let Some(erp) = lacking(id, drift.units) {
             levels.entry(erp).or_default().push(&id.sku);
         }

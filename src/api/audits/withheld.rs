@@ -13,7 +13,7 @@ use model::conditions::Condition;
 
 /// The listings whose questions keep many units off sale, or the last ones.
 fn questions(data: &Data) -> impl Iterator<Item = &ListingId> {
-    let all = data.drifts.by_listing().entries().iter();
+    let all = data.drifts.by_listing.entries().iter();
     let large = all.filter(|(_, drift)| {
         let is_sold_out = drift.edit.shown.is_some_and(|shown| shown <= 0);
         drift.edit.withheld >= if is_sold_out { 1 } else { DRIFT_MIN }

@@ -75,7 +75,7 @@ const fn origin_in_words(origin: WriteOrigin) -> &'static str {
 /// The drift of a listing or of an ERP's level, if it has one.
 pub(crate) fn details(data: &Data, id: &ListingId) -> Option<DriftDetails> {
     let ListingId { key, sku } = id;
-    let (drift, question) = (data.drifts.by_listing().get(id)?, data.question(id)?);
+    let (drift, question) = (data.drifts.by_listing.get(id)?, data.question(id)?);
     let channel = key.channel();
     let listing = data.listing(channel, &key.name(sku));
     let sources = data
@@ -183,7 +183,7 @@ pub(crate) async fn list(
     let after = paging.cursor.as_deref().map(str::parse::<u64>).transpose();
     let after = after.map_err(|_| view::no_cursor())?.unwrap_or(0);
     let page = admin.read_state(move |frozen, _| {
-        let drifts = frozen.data.drifts.by_listing().entries().iter();
+        let drifts = frozen.data.drifts.by_listing.entries().iter();
         let drifts = drifts.filter(|(ListingId { key, .. }, _)| {
             channel.as_ref().is_none_or(|name| name == key.channel())
         });
@@ -232,7 +232,7 @@ pub(crate) async fn accept(
     admin.barrier().await?;
     let listing_id = {
         let replica = admin.read();
-        let mut drifts = replica.state().data().drifts.by_listing().entries().iter();
+        let mut drifts = replica.state().data().drifts.by_listing.entries().iter();
         drifts.find(|(_, drift)| drift.number == number).map(|(listing_id, _)| listing_id.clone())
     };
     let decided = decide(&admin, &headers, id, true).await?;

@@ -203,7 +203,7 @@ fn difference(
             status: status.into(),
             cause,
             change: first_reading_change(admin, sku, location, level),
-            drift: data.drifts.by_listing().get(&id).map(|drift| drift.number.to_string()),
+            drift: data.drifts.by_listing.get(&id).map(|drift| drift.number.to_string()),
         }
     };
     let is_rejected = compared.followed.is_some_and(|followed| followed.kept != 0);

@@ -248,7 +248,7 @@ impl Data {
         for (n, writes, entries) in self.notices.entries().buckets() {
             visitor.bucket("notices", n, writes, &entries);
         }
-        for (n, writes, entries) in self.drifts.by_listing().entries().buckets() {
+        for (n, writes, entries) in self.drifts.by_listing.entries().buckets() {
             visitor.bucket("drifts", n, writes, &entries);
         }
         for (n, writes, entries) in self.drifts.answered.entries().buckets() {

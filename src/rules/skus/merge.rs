@@ -323,8 +323,7 @@ impl Engine {
             key: keys.get(key).unwrap_or(key).clone(),
             sku: into.clone(),
         };
-        let drifts =
-            self.data.drifts.by_listing().entries().iter().filter(|(id, _)| id.sku == *from);
+        let drifts = self.data.drifts.by_listing.entries().iter().filter(|(id, _)| id.sku == *from);
         for (id, drift) in drifts.map(|(id, drift)| (id.clone(), *drift)).collect::<Vec<_>>() {
             self.data.forget_drift(&id);
             // The next poll compares an ERP with the stock of both.

@@ -237,7 +237,7 @@ impl World {
             .state
             .data()
             .drifts
-            .by_listing()
+            .by_listing
             .entries()
             .iter()
             .map(|(_, drift)| drift.units)

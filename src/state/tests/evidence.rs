@@ -349,7 +349,7 @@ fn a_purchase_beside_a_skipped_restock_is_no_edit() {
             assert_eq!((shops.shown(), shops.waiting()), ([19; 2], vec![]), "{edits:?} {restocks}");
             shops.poll_after_a_week();
             assert_eq!(shops.shown(), [19; 2]);
-            assert!(shops.node.state.data().drifts.by_listing().entries().is_empty());
+            assert!(shops.node.state.data().drifts.by_listing.entries().is_empty());
         }
     }
 }
@@ -363,7 +363,7 @@ fn no_limit_drops_a_drift_that_withholds_units() {
     for n in 0..=DRIFTS_MAX {
         drifts.put(&ListingId::parse("b", &n.to_string()), 1, START);
     }
-    assert!(drifts.by_listing().get(&id).is_some());
+    assert!(drifts.by_listing.get(&id).is_some());
 }
 
 // An operator types `channel push` in an outage, long before the sold units are overdue.
@@ -515,7 +515,7 @@ fn a_purchase_whose_order_arrives_cancelled_ends_with_the_next_poll() {
             assert_eq!(shops.shown(), [left; 2], "{edits:?} {restocks}");
             shops.poll_after_a_week();
             assert_eq!(shops.shown(), [left; 2]);
-            assert!(shops.node.state.data().drifts.by_listing().entries().is_empty());
+            assert!(shops.node.state.data().drifts.by_listing.entries().is_empty());
         }
     }
 }
@@ -562,7 +562,7 @@ fn an_order_that_arrives_cancelled_explains_no_older_drift() {
     shops.sell(3);
     let order = shops.cancel_unlisted(3, true);
     shops.node.deliver("a", vec![order]);
-    let drifts = shops.node.state.data().drifts.by_listing().entries();
+    let drifts = shops.node.state.data().drifts.by_listing.entries();
     assert_eq!(drifts.iter().map(|(_, drift)| drift.units).collect::<Vec<_>>(), [-8]);
 }
 

@@ -24,7 +24,7 @@ fn target(node: &Node, channel: &str) -> i64 {
 }
 
 fn drifts(node: &Node) -> Vec<(String, i64)> {
-    let known = node.state.data().drifts.by_listing().entries().iter();
+    let known = node.state.data().drifts.by_listing.entries().iter();
     known.map(|(ListingId { key, .. }, drift)| (key.channel().into(), drift.units)).collect()
 }
 

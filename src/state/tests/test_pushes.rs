@@ -96,7 +96,7 @@ fn a_test_ends_by_itself_after_a_lost_push_and_a_sale() {
             let (data, case) = (shop.node.state.data(), (shadow, is_lost, order_delay_s));
             assert_eq!(shop.shown, 8, "{case:?}");
             assert_eq!(data.listing("a", "MUG").unwrap().push.test_push(), None, "{case:?}");
-            assert!(data.drifts.by_listing().entries().is_empty(), "{case:?}");
+            assert!(data.drifts.by_listing.entries().is_empty(), "{case:?}");
             assert_eq!(data.channels["a"].pushed.is_none(), shadow, "{case:?}");
         }
     }

@@ -202,12 +202,6 @@ pub struct Drifts {
 }
 
 impl Drifts {
-    /// All questions, by listing and SKU.
-    #[must_use]
-    pub const fn by_listing(&self) -> &Expiring<ListingId, Drift> {
-        &self.by_listing
-    }
-
     /// The highest number assigned so far. It rises when a question is added or its units change.
     #[must_use]
     pub const fn last(&self) -> u64 {

@@ -114,7 +114,7 @@ pub(crate) async fn run(sim: Sim, seed: u64) {
 async fn decide(sim: &Sim, dice: &mut Random) {
     let accept = dice.below(2) == 0;
     let proposed = sim.with(|world| {
-        let drifts = world.log.head.state.data().drifts.by_listing().entries().iter();
+        let drifts = world.log.head.state.data().drifts.by_listing.entries().iter();
         let drift = drifts.map(|(_, drift)| drift.number).min()?;
         Some((world.any(NODES), codec::encode(&Command::Decide { drift, accept })))
     });
@@ -127,8 +127,8 @@ async fn decide(sim: &Sim, dice: &mut Random) {
 /// Answers all open questions with "my stock is right", because no edit of a run moves real stock.
 pub(crate) fn reject_all(world: &mut World) {
     // An answer may end other questions, or renumber them.
-    for _ in 0..world.log.head.state.data().drifts.by_listing().entries().len() {
-        let open = world.log.head.state.data().drifts.by_listing().entries().iter();
+    for _ in 0..world.log.head.state.data().drifts.by_listing.entries().len() {
+        let open = world.log.head.state.data().drifts.by_listing.entries().iter();
         let Some(drift) = open.map(|(_, drift)| drift.number).min() else { break };
         let at_ms = world.now;
         world.commit(at_ms, codec::encode(&Command::Decide { drift, accept: false }));

@@ -114,7 +114,7 @@ fn drifts(world: &mut World) -> Result<(), String> {
 
 /// Each open question needs a cause, because its answer would hide the units that it has wrongly kept off sale.
 pub(super) fn questions(world: &World) -> Result<(), String> {
-    let mut open = world.log.head.state.data().drifts.by_listing().entries().iter();
+    let mut open = world.log.head.state.data().drifts.by_listing.entries().iter();
     match open.find(|(id, _)| !may_drift(world, id.sku.as_str())) {
         Some((id, drift)) => Err(format!("nothing explains the question about {id:?}: {drift:?}")),
         None => Ok(()),

@@ -150,7 +150,7 @@ async fn edit(sim: Sim, sku: String) {
 
 fn questions(world: &World) -> Vec<Question> {
     let data = world.log.head.state.data();
-    let open = data.drifts.by_listing().entries().iter().filter_map(|(id, drift)| {
+    let open = data.drifts.by_listing.entries().iter().filter_map(|(id, drift)| {
         let shop = KINDS.iter().position(|kind| kind.name == id.channel())?;
         let offer = offer_of(&data.listing(id.channel(), &id.key.name(&id.sku))?.spec);
         Some(Question {

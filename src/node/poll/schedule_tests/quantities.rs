@@ -100,9 +100,7 @@ async fn a_batch_that_lands_after_a_newer_push_is_corrected() {
     world.list_mugs(late, world.cluster.now());
     world.calls_in(MINUTE).await;
     assert_eq!((late, world.shown()), (12, 0));
-    assert!(
-        world.cluster.read_state(|state| state.data().drifts.by_listing().entries().is_empty())
-    );
+    assert!(world.cluster.read_state(|state| state.data().drifts.by_listing.entries().is_empty()));
 }
 
 // The state ignores a report that is older than the last webhook.

@@ -31,7 +31,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
 
 /// Returns true if several drifts of a channel were found within a minute, and `after` a time.
 fn have_spread(state: &State, name: &str, after: Millis) -> bool {
-    let drifts = state.data().drifts.by_listing().entries().iter();
+    let drifts = state.data().drifts.by_listing.entries().iter();
     let drifts = drifts.filter(|(id, _)| id.channel() == name);
     let mut found: Vec<Millis> =
         drifts.filter_map(|(_, drift)| drift.edit.found_at).filter(|at| *at > after).collect();

@@ -221,7 +221,7 @@ fn uncertain(listing: &Listing) -> String {
 
 /// Drifts that nobody has decided on.
 pub fn drifts(data: &Data) -> String {
-    let known = data.drifts.by_listing().entries().iter();
+    let known = data.drifts.by_listing.entries().iter();
     let mut known: Vec<_> = known
         .map(|(ListingId { key, sku }, drift)| {
             (drift.number, key.channel(), key.name(sku), drift.units)

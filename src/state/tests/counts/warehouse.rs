@@ -214,7 +214,7 @@ impl Warehouse {
 
     /// Accepts the drift, unless a movement has explained it. Returns its time and units.
     pub(super) fn accept_drift(&mut self) -> Option<(Millis, i64)> {
-        let drift = *self.node.state.data().drifts.by_listing().entries().iter().next()?.1;
+        let drift = *self.node.state.data().drifts.by_listing.entries().iter().next()?.1;
         self.apply(Command::Decide { drift: drift.number, accept: true });
         Some((drift.since, drift.units))
     }

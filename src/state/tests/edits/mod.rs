@@ -164,7 +164,7 @@ impl Shops {
     /// Rests, and accepts the edits among orders. Any other question stays open.
     fn rest_and_confirm(&mut self) {
         self.rest();
-        let all = self.node.state.data().drifts.by_listing().entries().iter();
+        let all = self.node.state.data().drifts.by_listing.entries().iter();
         let estimated: Vec<u64> = all
             .filter(|(_, drift)| drift.edit.reason == Some(AskReason::Busy))
             .map(|(_, drift)| drift.number)
@@ -213,7 +213,7 @@ impl Shops {
     /// The open questions, oldest first.
     fn questions(&self) -> Vec<Question> {
         let data = self.node.state.data();
-        let all = data.drifts.by_listing().entries().iter();
+        let all = data.drifts.by_listing.entries().iter();
         let mut all: Vec<_> = all.filter_map(|(id, _)| data.question(id)).collect();
         all.sort_by_key(|question| question.number);
         all
