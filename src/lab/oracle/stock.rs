@@ -105,6 +105,21 @@ impl Offer {
         self.unanswered.retain(|(until, _)| at < *until);
         self.has_unanswered_raise |= quantity - self.held > self.free;
         self.unanswered.push((at + for_ms + SALE_MS, quantity));
+        self.excuse_changes();
+    }
+
+    pub(crate) fn refused(&mut self, at: Millis) {
+        self.refused_at = Some(at);
+        self.excuse_changes();
+    }
+
+    /// Records a raise that a selling limit refused.
+    pub(crate) fn limited(&mut self, raise_max: Units) {
+        self.raise_max = Some(raise_max);
+        self.excuse_changes();
+    }
+
+    fn excuse_changes(&mut self) {
         self.changes.iter_mut().for_each(|change| change.is_excused = true);
     }
 

@@ -198,13 +198,10 @@ impl Judge {
             | StockEvent::NotRestocked { .. }
             | StockEvent::Unconfirmed { .. } => {}
             StockEvent::Refused { channel } => {
-                self.with_offer(item, channel, |offer| {
-                    offer.refused_at = Some(at);
-                    offer.changes.iter_mut().for_each(|change| change.is_excused = true);
-                });
+                self.with_offer(item, channel, |offer| offer.refused(at));
             }
             StockEvent::Limited { channel, raise_max } => {
-                self.with_offer(item, channel, |offer| offer.raise_max = Some(*raise_max));
+                self.with_offer(item, channel, |offer| offer.limited(*raise_max));
             }
             StockEvent::Unanswered { channel, quantity, for_ms } => {
                 self.with_offer(item, channel, |offer| offer.unanswered(at, *quantity, *for_ms));
@@ -517,11 +514,10 @@ impl Judge {
             if is_own {
                 offer.free += units;
             }
-            if !is_changed {
-                continue;
+            if is_changed {
+                offer.changes.iter_mut().for_each(|change| change.then(now - before));
+                self.note(name, |figures| figures.changes += 1);
             }
-            offer.changes.iter_mut().for_each(|change| change.then(now - before));
-            self.note(name, |figures| figures.changes += 1);
             if offer.shown() == now {
                 offer.changes.clear();
             } else {

@@ -808,3 +808,43 @@ fn a_sale_with_a_late_webhook_is_not_late() {
     assert_eq!((figures.late, figures.late_excused), (0, 1));
     assert!(figures.short_unexcused > 0);
 }
+
+// The offer was right after its own sale, so the restock that raises it again has a window of its own.
+#[test]
+fn an_offer_that_sells_its_last_unit_shows_an_earlier_sale() {
+    let mut run = Run::shared(1);
+    let (channel, webhook) = ("b".into(), Webhook::Prompt);
+    run.sells(0, "a", 1).sells(SECOND, "b", 1);
+    run.take(4 * SECOND, &StockEvent::Cancelled { channel, units: 1, is_restocked: true, webhook });
+    assert_eq!(run.is_set(6 * SECOND, "b", 0).ends(MINUTE).0.late, 0);
+}
+
+#[test]
+fn a_change_is_not_late_if_a_limit_refused_its_push() {
+    for (is_pushed, late) in [(true, 0), (false, 1)] {
+        let mut run = Run::new(SharingPolicy::Shared, 6, &[("a", 1, 6), ("b", 1, 0)]);
+        run.sells(0, "a", 2);
+        if is_pushed {
+            run.take(SECOND, &StockEvent::Limited { channel: "b".into(), raise_max: 3 });
+        }
+        run.sells(4 * SECOND, "a", 2).is_set(6 * SECOND, "b", 2);
+        assert_eq!(run.ends(MINUTE).0.late, late);
+    }
+}
+
+// A restock and a sale whose webhook was lost would leave the same quantity.
+#[test]
+fn a_skipped_restock_during_an_outage_waits_for_a_poll() {
+    let late = |is_restocked, sold_at: Millis| {
+        let mut run = Run::shared(10);
+        let (channel, webhook) = ("a".into(), Webhook::Prompt);
+        run.judge.polls_within(MINUTE);
+        run.judge.down(0, "a");
+        run.take(0, &StockEvent::Cancelled { channel, units: 1, is_restocked, webhook });
+        run.is_set(SECOND, "b", 11).judge.up(2 * MINUTE, "a");
+        run.is_set(2 * MINUTE, "a", 11).sells(sold_at, "a", 3).is_set(sold_at, "b", 7);
+        run.ends(5 * MINUTE).0.late
+    };
+    assert_eq!(late(false, 150 * SECOND), 0);
+    assert_eq!([late(false, 4 * MINUTE), late(true, 150 * SECOND)], [1, 1]);
+}

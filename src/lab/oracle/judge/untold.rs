@@ -91,6 +91,12 @@ impl Judge {
                 let until = at + for_ms + RETURN_MS;
                 vec![untold(Excuse::Unconfirmed, Leeway::of_change(units), Reach::Own, until)]
             }
+            // The first reading after an outage lacks the units, and only a poll shows that they were not sold again.
+            StockEvent::Cancelled { units, is_restocked: false, .. }
+                if self.down.contains(channel) =>
+            {
+                vec![of_order(Webhook::Lost, Leeway::of_change(units), RETURN_MS)]
+            }
             // The time window of a change covers a prompt webhook.
             StockEvent::Sold { webhook: Webhook::Prompt, .. }
             | StockEvent::Held { webhook: Webhook::Prompt, .. }
