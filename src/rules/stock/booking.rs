@@ -421,10 +421,12 @@ impl Engine {
             let existing = self.data.channels.get(channel).zip(self.data.listing_at(id));
             let Some((channel, listing)) = existing else { continue };
             let (terms, now) = (self.reading_terms(channel, &listing), self.data.now);
-            self.change_listing(id, |listing| {
-                listing.retract_sale(*units, arrived, terms, now);
+            let included = self.change_listing(id, |listing| {
+                let included = listing.retract_sale(*units, arrived, terms, now);
                 listing.range.recheck_hidden_drafts();
+                included
             });
+            self.exclude_sales(id, included.unwrap_or(0));
         }
         if let Some(id) = paced(movement, &moved) {
             self.change_listing(id, |listing| {

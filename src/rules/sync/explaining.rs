@@ -196,6 +196,16 @@ impl Engine {
         }
     }
 
+    /// Takes back [included](Self::include_sales) units, because they were sold at another channel location.
+    pub(crate) fn exclude_sales(&mut self, id: &ListingId, sold: i64) {
+        if sold > 0 {
+            self.deferred_edits.push(match sold.min(self.data.settled_edit(id).units) {
+                asked @ 1.. => DeferredEdit::Explained(id.clone(), asked),
+                _ => DeferredEdit::Restocked(id.clone(), sold),
+            });
+        }
+    }
+
     /// Explains differences by stock that was counted, received or transferred. The person who
     /// recorded the movement may also have typed it into the shops.
     pub(crate) fn explain_moved(&mut self, movement: &NewMovement<'_>) {

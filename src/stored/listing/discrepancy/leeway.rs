@@ -155,10 +155,14 @@ impl Listing {
         };
         let is_certain = lost.is_none() && before.range.unanswered().is_none();
         let is_ambiguous = !is_certain && absorbed != 0 && Some(absorbed) != lost;
-        let unseen = self.note_reading(before, read, if is_certain { absorbed } else { 0 }, now);
+        let not_gone = if is_certain { absorbed } else { 0 };
+        let unseen = self.note_reading(before, read, not_gone, now);
         let earlier = &mut self.discrepancy.earlier_sales;
         let included = unseen.clamp(0, *earlier);
         *earlier = (*earlier - included).min(self.range.open().sold);
+        if unseen - included < not_gone {
+            self.range.unseen.included_at = now;
+        }
         if unseen < 0 || is_ambiguous {
             // A restock that the reading lacks, or an unanswered push, may be a part of an edit or hide a sale.
             self.discrepancy.mark_overlap(Overlap::Inexact, 0);

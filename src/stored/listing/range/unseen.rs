@@ -35,6 +35,9 @@ pub struct UnseenSales {
     units: i64,
     /// When the oldest of them stopped being open; 0 without any.
     since: Millis,
+    /// When a reading last took some of them for a hidden part of an edit or a count; 0 without any.
+    #[serde(with = "formats::since_6")]
+    pub(crate) included_at: Millis,
 }
 
 impl UnseenSales {
@@ -49,7 +52,8 @@ impl UnseenSales {
     }
 
     const fn set(&mut self, units: i64, since: Millis) {
-        *self = Self { units, since: if units > 0 { since } else { 0 } };
+        let (since, included_at) = if units > 0 { (since, self.included_at) } else { (0, 0) };
+        *self = Self { units, since, included_at };
     }
 }
 
@@ -76,20 +80,21 @@ impl Listing {
     }
 
     /// Takes back units that were recorded as sold here, and were sold elsewhere. Units that they explained are missing.
-    /// `arrived` is when their order was recorded, if that is known.
+    /// `arrived` is when their order was recorded, if that is known. Returns the units that a question or a count wrongly includes.
     pub fn retract_sale(
         &mut self,
         units: i64,
         arrived: Option<Millis>,
         terms: ReadingTerms,
         now: Millis,
-    ) {
+    ) -> i64 {
         if !terms.is_shop() {
             // Unseen sales are not tracked here, so offset the open sales with an open restock.
             self.range.open.add(units.min(self.range.open.sold));
             self.range.since_request.add(units.min(self.range.since_request.sold));
-            return;
+            return 0;
         }
+        let before = self.range.unseen;
         // An order that arrived after the last response has no unseen units. Those of others must not open again, or
         // they would hide a sale.
         let of_others =
@@ -114,5 +119,8 @@ impl Listing {
         if self.range.shown.is_some() {
             self.discrepancy.unexplained_mut().find(left.min(0), now, terms.timeout_ms);
         }
+        let was_included = before.included_at > 0 && arrived <= Some(before.included_at);
+        let included = (before.units - self.range.unseen.units.max(0)).max(0);
+        self.discrepancy.unexplained_mut().explain(if was_included { included } else { 0 })
     }
 }
