@@ -170,7 +170,9 @@ impl Listing {
         // An overwritten sale never lowers the listing, so its leeway would only excuse an edit.
         if unseen < 0 || !before.range.is_crossed {
             let rest = self.discrepancy.leeway.offset(unseen - included, now);
-            self.record_absorbed(rest, before.known_at(), now);
+            // Reported writes explain readings regardless of their times.
+            let has_writes = self.discrepancy.written.is_some_and(|write| write.is_counted);
+            self.record_absorbed(rest, if has_writes { 0 } else { before.known_at() }, now);
         }
         self.range.end_crossing();
         if self.discrepancy.overwrite == before.discrepancy.overwrite
