@@ -413,6 +413,7 @@ impl Engine {
         // An order without a location is requested when it arrives.
         let request = self.data.reloads.get(&(channel.into(), order.into()));
         let arrived = request.map(|request| request.since);
+        let at = self.data.own_time(channel, movement.ordered_at.or(movement.occurred));
         let moved = self.moved_by(channel, movement);
         for (id, units) in &moved {
             if is_uncertain(movement, id, &moved) {
@@ -426,7 +427,9 @@ impl Engine {
                 listing.range.recheck_hidden_drafts();
                 included
             });
-            self.exclude_sales(id, included.unwrap_or(0));
+            if let Some(included @ 1..) = included {
+                self.exclude_sales(id, included, at);
+            }
         }
         if let Some(id) = paced(movement, &moved) {
             self.change_listing(id, |listing| {

@@ -196,13 +196,14 @@ impl Engine {
         }
     }
 
-    /// Takes back [included](Self::include_sales) units, because they were sold at another channel location.
-    pub(crate) fn exclude_sales(&mut self, id: &ListingId, sold: i64) {
-        if sold > 0 {
-            self.deferred_edits.push(match sold.min(self.data.settled_edit(id).units) {
-                asked @ 1.. => DeferredEdit::Explained(id.clone(), asked),
-                _ => DeferredEdit::Restocked(id.clone(), sold),
-            });
+    /// Takes back [included](Self::include_sales) units, because they were sold at another channel location at the time `at`.
+    pub(crate) fn exclude_sales(&mut self, id: &ListingId, sold: i64, at: Option<Millis>) {
+        let asked = sold.min(self.data.settled_edit(id).units);
+        let count = self.data.listing_at(id).and_then(|listing| self.data.last_count(id, &listing));
+        if asked > 0 {
+            self.deferred_edits.push(DeferredEdit::Explained(id.clone(), asked));
+        } else if count.zip(at).is_some_and(|(count, at)| at <= count.found_at + CLOCK_AHEAD_MS) {
+            self.deferred_edits.push(DeferredEdit::Restocked(id.clone(), sold));
         }
     }
 
