@@ -113,6 +113,8 @@ impl Listing {
     pub fn record_absorbed(&mut self, units: i64, since: Millis, now: Millis) {
         let (units, until) = (-units, now + LISTED_WITHIN_MS);
         let is_settled = !self.discrepancy.unexplained.may_drift(units);
+        // To excuse an older surplus only keeps the lower number.
+        let since = if units < 0 { since } else { 0 };
         self.discrepancy.leeway.add(ExcusedUnits {
             units,
             read_after: 0,
