@@ -57,6 +57,8 @@ pub(crate) struct Offer {
     pub(crate) above_cause: Option<OversellCause>,
     /// The times and units of recent payments that a push can overwrite, because the service has no safe write.
     pub(crate) payments: Vec<(Millis, Units)>,
+    /// The times and units of recent cancellations that it did not restock.
+    pub(crate) skipped_restocks: Vec<(Millis, Units)>,
     /// The time until which a cancellation may have raised it without the hub's knowledge.
     pub(crate) restocked_until: Millis,
     /// The times at which pushes overwrote sales, with the units.

@@ -111,6 +111,7 @@ impl Judge {
         self.down.insert(channel.into());
         self.down_in_audit.insert(channel.into());
         self.excuse_changes(channel);
+        self.note_skipped_restocks(at, channel);
         self.poll_from(at, channel, Millis::MAX);
     }
 
@@ -461,6 +462,11 @@ impl Judge {
         let told_by = untold.map(|event| event.until).fold(at + RETURN_MS, Millis::max);
         if let Some(offer) = stock.offers.get_mut(channel) {
             offer.restocked_until = offer.restocked_until.max(told_by.min(at + FOUND_MS));
+            offer.skipped_restocks.retain(|(skipped, _)| at < skipped + RETURN_MS);
+            offer.skipped_restocks.extend((!is_restocked).then_some((at, units)));
+        }
+        if self.down.contains(channel) {
+            self.note_skipped_restocks(at, channel);
         }
     }
 

@@ -835,16 +835,23 @@ fn a_change_is_not_late_if_a_limit_refused_its_push() {
 // A restock and a sale whose webhook was lost would leave the same quantity.
 #[test]
 fn a_skipped_restock_during_an_outage_waits_for_a_poll() {
-    let late = |is_restocked, sold_at: Millis| {
+    let late = |is_restocked, down_at: Millis, sold_at: Millis| {
         let mut run = Run::shared(10);
         let (channel, webhook) = ("a".into(), Webhook::Prompt);
         run.judge.polls_within(MINUTE);
-        run.judge.down(0, "a");
+        if down_at == 0 {
+            run.judge.down(0, "a");
+        }
         run.take(0, &StockEvent::Cancelled { channel, units: 1, is_restocked, webhook });
-        run.is_set(SECOND, "b", 11).judge.up(2 * MINUTE, "a");
-        run.is_set(2 * MINUTE, "a", 11).sells(sold_at, "a", 3).is_set(sold_at, "b", 7);
+        run.is_set(0, "a", 11).is_set(0, "b", 11).judge.down(down_at, "a");
+        run.judge.up(2 * MINUTE, "a");
+        run.sells(sold_at, "a", 3).is_set(sold_at, "b", 7);
         run.ends(5 * MINUTE).0.late
     };
-    assert_eq!(late(false, 150 * SECOND), 0);
-    assert_eq!([late(false, 4 * MINUTE), late(true, 150 * SECOND)], [1, 1]);
+    let soon = 150 * SECOND;
+    assert_eq!([late(false, 0, soon), late(false, 10 * SECOND, soon)], [0, 0]);
+    assert_eq!(
+        [late(false, 0, 4 * MINUTE), late(false, MINUTE, soon), late(true, 0, soon)],
+        [1; 3]
+    );
 }

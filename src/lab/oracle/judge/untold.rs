@@ -1,5 +1,7 @@
 //! The excuse that each event gives a hub: how many units, for which offers, and for how long.
 
+use std::mem::take;
+
 use super::Judge;
 use crate::change::{ADJUSTMENT_MS, RETURN_MS, SALE_MS};
 use crate::leeway::{Leeway, Reach, UnreadEdit, Untold};
@@ -91,12 +93,6 @@ impl Judge {
                 let until = at + for_ms + RETURN_MS;
                 vec![untold(Excuse::Unconfirmed, Leeway::of_change(units), Reach::Own, until)]
             }
-            // The first reading after an outage lacks the units, and only a poll shows that they were not sold again.
-            StockEvent::Cancelled { units, is_restocked: false, .. }
-                if self.down.contains(channel) =>
-            {
-                vec![of_order(Webhook::Lost, Leeway::of_change(units), RETURN_MS)]
-            }
             // The time window of a change covers a prompt webhook.
             StockEvent::Sold { webhook: Webhook::Prompt, .. }
             | StockEvent::Held { webhook: Webhook::Prompt, .. }
@@ -157,6 +153,30 @@ impl Judge {
                     _ => UnreadEdit::Fall(ADJUSTMENT_MS),
                 };
                 vec![of_edit(Leeway::of_change(units), Reach::All, edit)]
+            }
+        }
+    }
+
+    /// Excuses the recent cancellations that a channel which is down did not restock. A reading lacks their units, and only a
+    /// poll shows that they were not sold again.
+    pub(super) fn note_skipped_restocks(&mut self, at: Millis, channel: &str) {
+        for stock in self.stocks.values_mut() {
+            let skipped =
+                stock.offers.get_mut(channel).map(|offer| take(&mut offer.skipped_restocks));
+            for (_, units) in
+                skipped.into_iter().flatten().filter(|(since, _)| at < since + RETURN_MS)
+            {
+                stock.untold.add(Untold {
+                    channel: channel.into(),
+                    excuse: Excuse::WebhookLost,
+                    leeway: Leeway::of_change(units),
+                    reach: Reach::All,
+                    since: at,
+                    until: Millis::MAX,
+                    is_readable: false,
+                    is_mistake: false,
+                    unread: None,
+                });
             }
         }
     }
