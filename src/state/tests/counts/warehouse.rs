@@ -212,10 +212,10 @@ impl Warehouse {
         self.sync_market();
     }
 
-    /// Accepts the drift, unless a movement has explained it. Returns its time and units.
+    /// Accepts the drift, unless a movement has explained it. Returns the time of its reading, and its units.
     pub(super) fn accept_drift(&mut self) -> Option<(Millis, i64)> {
         let drift = *self.node.state.data().drifts.by_listing.entries().iter().next()?.1;
         self.apply(Command::Decide { drift: drift.number, accept: true });
-        Some((drift.since, drift.units))
+        Some((drift.edit.found_at?, drift.units))
     }
 }
