@@ -110,7 +110,7 @@ impl Engine {
         }
         if is_edited {
             self.change_listing(id, |listing| {
-                listing.discrepancy.unexplained_mut().forget_surplus(found_at);
+                listing.answer_surplus(found_at, answer != Answer::Reject);
             });
         }
         for (other, left) in left {

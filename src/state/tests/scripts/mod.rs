@@ -96,9 +96,10 @@ scripts! {
         orders_in_any_order shipped_from_another_place sold_before_it_was_connected two_orders_at_two_places;
     pushes: a_refused_number a_restore a_sale_between_reading_and_setting an_adapted_push_without_an_answer
         an_answer_that_is_lost feeds pushing six_sales_after_a_receipt;
-    readings: a_count_at_the_channel a_lost_webhook a_reading_that_lags a_restock_that_hides_a_sale
-        a_second_writer an_edit_by_hand an_opening_count an_order_that_moves_and_hides_a_sale an_order_that_moves_is_no_part_of_an_edit
-        an_order_that_moves_reopens_no_sale drifts observations readings_told_again two_sales_that_are_listed_late;
+    readings: a_count_at_the_channel a_late_order_just_before_an_answer a_lost_webhook a_reading_that_lags
+        a_restock_that_hides_a_sale a_second_writer an_edit_by_hand an_opening_count an_order_that_moves_and_hides_a_sale
+        an_order_that_moves_is_no_part_of_an_edit an_order_that_moves_reopens_no_sale drifts observations
+        readings_told_again two_sales_that_are_listed_late;
     skus: a_report_from_before_a_rename a_sku_is_renamed a_sku_without_stock skus_are_found skus_are_merged
         two_skus_swap_their_names;
     stock: counts escrow kits notices pre_orders receipt_transfer_incoming requests reservations returns;

@@ -138,6 +138,16 @@ impl Listing {
         }
     }
 
+    /// Ends the surpluses found up to `through`. If their number `is_accepted`, the count takes over the sales that it may hide.
+    pub fn answer_surplus(&mut self, through: Millis, is_accepted: bool) {
+        let Discrepancy { unexplained, earlier_sales, .. } = &mut self.discrepancy;
+        let ended = unexplained.edits().filter(|found| found.units > 0 && found.since <= through);
+        let hidden: i64 = ended.map(|found| found.note.earlier_sales).sum();
+        *earlier_sales =
+            if is_accepted { (*earlier_sales + hidden).min(self.range.open().sold) } else { 0 };
+        unexplained.forget_surplus(through);
+    }
+
     /// Notes an order that moved `units` at the time `at` of the shop's clock.
     pub(crate) fn note_order(&mut self, units: i64, at: Millis, is_crossed: bool) {
         let overlap = if is_crossed { Overlap::Inexact } else { Overlap::Busy };
