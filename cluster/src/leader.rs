@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
+use openraft::alias::StoredMembershipOf;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, LinearizableReadError, RaftError};
 use openraft::raft::{WriteOption, WriteResult};
@@ -125,7 +126,7 @@ impl Leader {
     }
 
     async fn change(&self, change: MemberChange) -> Result<Led, LeaderRejection> {
-        let membership = Arc::clone(&self.core.metrics().borrow_watched().membership_config);
+        let membership = self.membership().await?;
         let is_voter = |id: u64| membership.voter_ids().any(|voter| voter == id);
         let is_member = |id: u64| membership.nodes().any(|(member, _)| *member == id);
         // A change goes through two memberships. If the leader is lost between them, the first stays, in which both
@@ -179,6 +180,13 @@ impl Leader {
         changed(self.core.change_membership(changes, retain).await)
     }
 
+    /// The members after all answered changes. The metrics may still lack the last one.
+    async fn membership(&self) -> Result<Arc<StoredMembershipOf<TypeConfig>>, LeaderRejection> {
+        let read =
+            self.core.with_raft_state(|state| Arc::clone(state.membership_state.effective()));
+        read.await.map_err(|error| LeaderRejection::Unavailable(error.to_string()))
+    }
+
     /// Refuses a change of the members while the log must not grow.
     fn check_drain(&self) -> Result<(), LeaderRejection> {
         self.drain
@@ -189,7 +197,7 @@ impl Leader {
     /// Replaces the addresses of a member. A wrong peer address could cost the quorum that its correction needs, so the node
     /// must answer there.
     async fn update(&self, member: Member) -> Result<Led, LeaderRejection> {
-        let membership = Arc::clone(&self.core.metrics().borrow_watched().membership_config);
+        let membership = self.membership().await?;
         let (id, address, dialer) = (member.id, &member.peer, &self.peers.dialer);
         let existing = membership
             .get_node(&id)
