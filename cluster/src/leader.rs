@@ -180,7 +180,7 @@ impl Leader {
         changed(self.core.change_membership(changes, retain).await)
     }
 
-    /// The members after all answered changes. The metrics may still lack the last one.
+    /// Reads the current membership from Raft's state. Its metrics can lag behind a change that has just completed.
     async fn membership(&self) -> Result<Arc<StoredMembershipOf<TypeConfig>>, LeaderRejection> {
         let read =
             self.core.with_raft_state(|state| Arc::clone(state.membership_state.effective()));

@@ -157,8 +157,8 @@ impl Judge {
         }
     }
 
-    /// Excuses the recent cancellations that a channel which is down did not restock. A reading lacks their units, and only a
-    /// poll shows that they were not sold again.
+    /// Excuses a channel's recent cancellations without a restock, because the channel is down. Only a poll can tell their
+    /// units from a sale.
     pub(super) fn note_skipped_restocks(&mut self, at: Millis, channel: &str) {
         for stock in self.stocks.values_mut() {
             let skipped =

@@ -113,7 +113,7 @@ impl Listing {
     pub fn record_absorbed(&mut self, units: i64, since: Millis, now: Millis) {
         let (units, until) = (-units, now + LISTED_WITHIN_MS);
         let is_settled = !self.discrepancy.unexplained.may_drift(units);
-        // To excuse an older surplus only keeps the lower number.
+        // An excused surplus puts nothing on sale, so only missing units need the time limit.
         let since = if units < 0 { since } else { 0 };
         self.discrepancy.leeway.add(ExcusedUnits {
             units,

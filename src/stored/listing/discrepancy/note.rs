@@ -138,7 +138,8 @@ impl Listing {
         }
     }
 
-    /// Ends the surpluses found up to `through`. If their number `is_accepted`, the count takes over the sales that it may hide.
+    /// Ends the surpluses found up to `through`, because their question is answered. An accepted number may already be
+    /// without some open sales. They are remembered, so that the next reading can correct the count.
     pub fn answer_surplus(&mut self, through: Millis, is_accepted: bool) {
         let Discrepancy { unexplained, earlier_sales, .. } = &mut self.discrepancy;
         let ended = unexplained.edits().filter(|found| found.units > 0 && found.since <= through);
