@@ -106,8 +106,8 @@ impl Data {
     }
 
     /// Units of a holder's quotas that it does not need, by SKU and location. If a quota is above one and a half times
-    /// its target, all units above the target are returned. `taken` returns what the holder spent and this replica does
-    /// not know yet.
+    /// its target, or the due grants lack units, all units above the target are returned. `taken` returns what
+    /// the holder spent and this replica does not know yet.
     #[must_use]
     pub fn idle(
         &self,
@@ -127,7 +127,12 @@ impl Data {
                 let targets = self.targets(sku, location, &holders);
                 let target = targets.iter().find(|(candidate, _)| *candidate == holder);
                 let target = target.map_or(0, |(_, target)| *target);
-                if left > target + target / 2 {
+                let lacking = targets.iter().map(|(other, target)| {
+                    let left = quotas.get(other).map_or(0, |quota| quota.left);
+                    if left <= target / 2 { target - left } else { 0 }
+                });
+                let is_wanted = lacking.sum::<i64>() > self.grantable(sku, location).max(0);
+                if left > target + if is_wanted { 0 } else { target / 2 } {
                     idle.push((sku.to_string(), location.to_string(), left - target));
                 }
             }

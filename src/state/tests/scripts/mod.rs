@@ -102,7 +102,8 @@ scripts! {
         readings_told_again two_sales_that_are_listed_late;
     skus: a_report_from_before_a_rename a_sku_is_renamed a_sku_without_stock skus_are_found skus_are_merged
         two_skus_swap_their_names;
-    stock: counts escrow kits notices pre_orders receipt_transfer_incoming requests reservations returns;
+    stock: a_late_holder
+        counts escrow kits notices pre_orders receipt_transfer_incoming requests reservations returns;
 }
 
 #[test]
