@@ -696,9 +696,10 @@ impl Data {
 }
 
 /// The highest quantity to which a listing of shared stock may be raised, if an unanswered push may hide its sales.
-/// The quantities of that push are always allowed: otherwise a lost feed would keep a listing sold out for half an hour.
+/// An unanswered raise may be repeated: otherwise a lost feed would keep a listing sold out for half an hour.
 fn room_beside_doubt(channel: &Channel, listing: &Listing, target: i64) -> Option<i64> {
-    let room = (target - listing.doubtful()).max(listing.range.unanswered()?.max);
+    let push = listing.range.unanswered()?;
+    let room = (target - listing.doubtful()).max(if push.has_raise { push.max } else { 0 });
     (room < target && !channel.definition.shows_on_hand()).then_some(room)
 }
 

@@ -44,6 +44,8 @@ pub(crate) struct SharingListing<'a> {
     pub(crate) allocated: i64,
     /// Units of its share that may have been sold already. No move takes them.
     retained: i64,
+    /// The units among these that are missing on the channel, and count as sold.
+    missing: i64,
     velocity: u64,
     /// Its automatic buffer.
     pub(super) buffer: i64,
@@ -93,18 +95,20 @@ impl Data {
             let leaving = channel.leaving;
             let is_abandoned = leaving.is_some_and(|leaving| leaving.is_abandoned);
             let sells_nothing = channel.definition.shows_on_hand();
-            let is_retained = !is_abandoned && !sells_nothing;
             let is_on_trial = self.is_on_trial(key.channel());
+            let (retained, missing) = if is_abandoned || sells_nothing || is_on_trial {
+                (0, 0)
+            } else {
+                let overwritten = listing.discrepancy.unexplained().overwritten();
+                (listing.missing() + listing.doubtful(), listing.missing() - overwritten)
+            };
             all.push(SharingListing {
                 key,
                 sources: channel.sources_of(&listing),
                 weight: 0,
                 allocated: listing.allocated,
-                retained: if is_retained && !is_on_trial {
-                    listing.missing() + listing.doubtful()
-                } else {
-                    0
-                },
+                retained,
+                missing,
                 velocity: listing.velocity.velocity,
                 buffer: listing.velocity.buffer,
                 gives_up: listing.removing
@@ -197,7 +201,7 @@ impl Engine {
             }
             let supplies = self.data.supplies_of(sku, &parts);
             if have_same_locations(&parts) {
-                settle(narrow(supplies.values().sum()), &mut parts, full, low);
+                settle_unsold(narrow(supplies.values().sum()), &mut parts, full, low);
             } else {
                 settle_overlapping(&supplies, &mut parts, full, low);
             }
@@ -468,6 +472,22 @@ pub(crate) fn portion(units: i64, weights: &[i128]) -> Vec<i64> {
         }
     }
     parts.into_iter().map(|part| i64::try_from(part).unwrap_or(i64::MAX)).collect()
+}
+
+/// Like [`settle`], but leaves the missing units out. Their order may take an hour, or never come, and a listing that they
+/// have emptied needs a new share meanwhile.
+fn settle_unsold(mut available: i64, parts: &mut [SharingListing], full: bool, low: Ppm) {
+    if parts.iter().all(|part| part.weight == 0) {
+        available = 0;
+    }
+    for part in parts.iter_mut() {
+        part.missing = part.missing.min(available).min(part.allocated).max(0);
+        available -= part.missing;
+        part.allocated -= part.missing;
+        part.retained -= part.missing;
+    }
+    settle(available, parts, full, low);
+    parts.iter_mut().for_each(|part| part.allocated += part.missing);
 }
 
 /// Makes shares add up to what is available, with the smallest change. If `full` is set or a share is low, brings them

@@ -83,7 +83,8 @@ macro_rules! scripts {
 }
 
 scripts! {
-    allocation: a_kit_and_its_parts a_kit_gives_way a_restock_during_a_raise a_sum_and_its_places a_sum_is_split a_sum_of_locations
+    allocation: a_kit_and_its_parts a_kit_gives_way a_restock_during_a_raise a_share_that_is_missing
+        a_sum_and_its_places a_sum_is_split a_sum_of_locations
         escrow_and_shares pre_orders_by_policy raises shares two_channels_sell_the_last_unit;
     channels: closed_channels going_live listings_taken_out owners paused places removed_channels;
     deliveries: dead_letters deliveries movements_told origins reloads;
@@ -94,7 +95,8 @@ scripts! {
     orders: a_copy_of_an_order an_order_older_than_its_stock an_order_that_is_not_paid_yet
         an_order_that_names_no_listing cancellations fulfilment held_units orders_closed_by_hand
         orders_in_any_order shipped_from_another_place sold_before_it_was_connected two_orders_at_two_places;
-    pushes: a_refused_number a_restore a_sale_between_reading_and_setting an_adapted_push_without_an_answer
+    pushes: a_lowering_that_may_be_a_sale
+        a_refused_number a_restore a_sale_between_reading_and_setting an_adapted_push_without_an_answer
         an_answer_that_is_lost feeds pushing six_sales_after_a_receipt;
     readings: a_count_at_the_channel a_late_order_just_before_an_answer a_lost_webhook a_reading_that_lags
         a_restock_that_hides_a_sale a_second_writer an_edit_by_hand an_opening_count an_order_that_moves_and_hides_a_sale

@@ -33,6 +33,9 @@ pub struct Unanswered {
     /// Until when other feeds than the awaited one may be applied, or orders for their units may arrive; 0 without such feeds.
     #[serde(with = "formats::since_4")]
     pub feeds_until: Millis,
+    /// True if a raise is among the pushes.
+    #[serde(with = "formats::since_6")]
+    pub has_raise: bool,
 }
 
 impl Unanswered {
@@ -80,6 +83,7 @@ impl ExpectedRange {
             is_read: false,
             is_requested: false,
             feeds_until: before.feeds_until,
+            has_raise: before.has_raise || lost.quantity > lost.from,
         });
     }
 
