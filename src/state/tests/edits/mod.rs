@@ -947,6 +947,17 @@ fn a_difference_that_lands_late_needs_no_person() {
     }
 }
 
+// On a busy listing, orders explain the oldest missing units, so the units of a push can end with different polls.
+#[test]
+fn a_late_difference_is_recognised_in_two_parts() {
+    let (mut shops, revision) = Shops::stalled(Ask, -3);
+    shops.give_up(revision);
+    shops.add(-2);
+    assert_eq!(shops.shown(), [5, 5]);
+    shops.add(-1);
+    shops.assert(7, &[]);
+}
+
 // The next owner knows nothing of the call.
 #[test]
 fn a_late_difference_is_recognised_in_a_new_epoch() {

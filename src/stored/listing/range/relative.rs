@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::Millis;
 use crate::limits::{LATE_SETTING_KEEP_MS, LEVEL_MAX};
 use crate::listing::{InFlight, Listing, Unexplained};
+use crate::sync::drift::Edit;
 
 /// A relative push whose outcome is unknown. A listing has at most one, because the pushes after it are absolute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,9 +35,10 @@ impl LostDifference {
         self.outstanding = self.outstanding.saturating_sub(units).clamp(-LEVEL_MAX, LEVEL_MAX);
     }
 
-    fn explains(self, ended: &Unexplained) -> bool {
+    /// Returns true if the push explains the `ended` differences together with `earlier` units.
+    fn explains(self, ended: &Unexplained, earlier: i64) -> bool {
         let Some(last) = ended.found().last() else { return false };
-        let units = ended.drifting();
+        let units = ended.drifting() + earlier;
         let outstanding = self.outstanding.clamp(self.units.min(0), self.units.max(0));
         // A negative quantity reads as 0.
         let is_cut_off = last.note.shown == Some(0) && (outstanding..0).contains(&units);
@@ -59,10 +61,19 @@ impl Listing {
     }
 
     /// Drops the `ended` differences if a lost relative push caused them. A push explains units only once.
-    pub fn explain_by_lost_difference(&mut self, ended: &mut Unexplained) {
-        if self.range.lost_difference.take_if(|lost| lost.explains(ended)).is_some() {
-            self.discrepancy.clear_overwrite();
-            *ended = Unexplained::default();
-        }
+    ///
+    /// An order can split its units over two readings, and the first part may be the `question` by now. Returns true if the
+    /// push explains that too.
+    pub fn explain_by_lost_difference(&mut self, ended: &mut Unexplained, question: Edit) -> bool {
+        let Some(lost) = self.range.lost_difference else { return false };
+        let asked = if question.found_at >= Some(lost.lost_at) { question.units } else { 0 };
+        let Some(earlier) = [0, asked].into_iter().find(|units| lost.explains(ended, *units))
+        else {
+            return false;
+        };
+        self.range.lost_difference = None;
+        self.discrepancy.clear_overwrite();
+        *ended = Unexplained::default();
+        earlier != 0
     }
 }
