@@ -44,10 +44,10 @@ impl PendingChange {
         self.leeway = self.leeway.plus(leeway);
     }
 
-    /// Records the units of earlier increases that are still due. A sale cannot hasten them while the hub cannot know it, or
+    /// Records the units of earlier increases that are still due. A change cannot hasten them while the hub cannot know it, or
     /// while a raise `is_unanswered`: sent again, it could land twice.
-    pub(crate) const fn follows_increase(&mut self, units: Units, is_unanswered: bool) {
-        if (self.leeway.more > 0 || is_unanswered) && units > 0 {
+    pub(crate) fn follows_increase(&mut self, units: Units, is_unanswered: bool) {
+        if (self.leeway != Leeway::default() || is_unanswered) && units > 0 {
             self.leeway.fewer += units;
         }
     }

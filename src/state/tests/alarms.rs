@@ -77,7 +77,8 @@ struct World {
     call: Option<Call>,
     /// True once a question has outlasted its wait for orders.
     was_asked: bool,
-    /// Units that left an order before the node had heard of it. No event reports them, so they may look like an edit.
+    /// Units that left an order before the node had heard of it. No event reports their sale or their restock, so either may
+    /// look like an edit.
     unreported: i64,
 }
 
@@ -176,8 +177,7 @@ impl World {
             }
         }
         let mut questions = self.node.state.data().drifts.of_shop(SHOP);
-        self.was_asked |=
-            questions.any(|(_, drift)| !(-self.unreported..=0).contains(&drift.edit.units));
+        self.was_asked |= questions.any(|(_, drift)| drift.edit.units.abs() > self.unreported);
     }
 
     /// Returns false if nothing is due.

@@ -458,12 +458,14 @@ impl Judge {
         self.change(at, item, units, &cut, |stock| stock.add(Some(channel), units));
         let stock = self.stocks.entry(item.clone()).or_default();
         stock.cancelled(at, units);
-        let untold = stock.untold.of_channel(at, channel).filter(|event| event.since == at);
-        let told_by = untold.map(|event| event.until).fold(at + RETURN_MS, Millis::max);
+        let untold = || stock.untold.at(at).filter(|it| it.since == at && it.channel == channel);
+        let told_by = untold().map(|event| event.until).fold(at + RETURN_MS, Millis::max);
+        // A lost webhook excuses the same units already.
+        let is_lost = untold().any(|event| event.excuse == Excuse::WebhookLost);
         if let Some(offer) = stock.offers.get_mut(channel) {
             offer.restocked_until = offer.restocked_until.max(told_by.min(at + FOUND_MS));
             offer.skipped_restocks.retain(|(skipped, _)| at < skipped + RETURN_MS);
-            offer.skipped_restocks.extend((!is_restocked).then_some((at, units)));
+            offer.skipped_restocks.extend((!is_restocked && !is_lost).then_some((at, units)));
         }
         if self.down.contains(channel) {
             self.note_skipped_restocks(at, channel);

@@ -736,6 +736,18 @@ fn an_untold_sale_leaves_a_receipt_its_own_window() {
     assert_eq!(late(Webhook::Prompt, 2 * MINUTE), 1);
 }
 
+#[test]
+fn an_untold_cancellation_leaves_a_receipt_its_own_window() {
+    let late = |webhook| {
+        let mut run = Run::shared(3);
+        run.take(0, &StockEvent::Received { units: 24 }).is_set(SECOND, "a", 27);
+        let channel = "a".into();
+        run.take(MINUTE, &StockEvent::Cancelled { channel, units: 1, is_restocked: true, webhook });
+        run.is_set(4 * MINUTE, "b", 28).ends(10 * MINUTE).0.late
+    };
+    assert_eq!([Webhook::Lost, Webhook::Prompt].map(late), [0, 1]);
+}
+
 // Pre-ordered goods do not come, and a customer is faster than any push.
 #[test]
 fn a_unit_may_sell_until_a_push_can_follow_its_loss() {
@@ -854,4 +866,17 @@ fn a_skipped_restock_during_an_outage_waits_for_a_poll() {
         [late(false, 0, 4 * MINUTE), late(false, MINUTE, soon), late(true, 0, soon)],
         [1; 3]
     );
+}
+
+#[test]
+fn a_skipped_restock_with_a_lost_webhook_is_excused_once() {
+    let late = |shown| {
+        let mut run = Run::shared(10);
+        let (channel, webhook) = ("a".into(), Webhook::Lost);
+        run.judge.down(0, "a");
+        run.take(0, &StockEvent::Cancelled { channel, units: 1, is_restocked: false, webhook });
+        run.is_set(0, "b", 11).sells(SECOND, "a", 3).is_set(SECOND, "b", shown);
+        run.ends(MINUTE).0.late
+    };
+    assert_eq!([7, 6].map(late), [0, 1]);
 }
