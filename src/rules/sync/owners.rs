@@ -12,7 +12,6 @@ use super::polls::lists_within_ms;
 use crate::channel::{Lanes, Owner, Paused, Reading};
 use crate::listing::{Class, Listing, ListingId, PendingChange, Unexplained};
 use crate::machine::{Engine, Work};
-use crate::sync::drift::Edit;
 use crate::{Millis, NodeId, Reply, Stamp, limits};
 
 /// Checks for drift pause once a channel has used this part (1/n) of its daily calls, for whatever purpose.
@@ -329,22 +328,16 @@ impl Engine {
         let is_many = self.have_many_changed(channel, &waiting, requested_by);
         let mut ended: Vec<(ListingId, Unexplained)> = Vec::new();
         for id in waiting {
-            let question = self.data.settled_edit(&id);
             let listed = |listing: &mut Listing| {
                 let is_changed = listing.discrepancy.unexplained_mut().record_poll(requested_by);
                 let mut edits =
                     listing.end_listed(through).or(is_changed.then(Unexplained::default))?;
                 // Only a poll rules out the orders that would explain the same units.
-                let ends_question = listing.explain_by_lost_difference(&mut edits, question);
-                Some((edits, ends_question))
+                listing.explain_by_lost_difference(&mut edits);
+                Some(edits)
             };
-            let Some((edits, ends_question)) = self.change_listing(&id, listed).flatten() else {
-                continue;
-            };
-            if ends_question {
-                self.put_edit(work, &id, Edit::default());
-            }
-            ended.push((id, edits));
+            let edits = self.change_listing(&id, listed).flatten();
+            ended.extend(edits.map(|edits| (id, edits)));
         }
         self.follow_transfers(work, &mut ended);
         for (id, edits) in ended {

@@ -947,15 +947,56 @@ fn a_difference_that_lands_late_needs_no_person() {
     }
 }
 
-// On a busy listing, orders explain the oldest missing units, so the units of a push can end with different polls.
+// The restock would be expected again after its order, and its unit would then be missing.
 #[test]
-fn a_late_difference_is_recognised_in_two_parts() {
+fn a_rejected_surplus_may_be_a_restock() {
+    let mut shops = Shops::new(Ask);
+    shops.sell(0, 1);
+    shops.rest();
+    let restock = OrderChange::Cancel { restocks: true };
+    let cancelled = shops.stores[0].change(0, restock, shops.node.now).unwrap();
+    shops.node.now += 2 * SECOND_MS;
+    shops.set(0, 10);
+    shops.sync();
+    let drift = shops.questions()[0].number;
+    shops.node.apply(Command::Decide { drift, accept: false });
+    shops.deliver(0, vec![cancelled]);
+    shops.rest();
+    shops.assert(10, &[]);
+}
+
+// Among orders, the units of a push can end with different polls.
+#[test]
+fn a_difference_that_lands_within_its_timeout_is_recognised_in_parts() {
     let (mut shops, revision) = Shops::stalled(Ask, -3);
     shops.give_up(revision);
-    shops.add(-2);
-    assert_eq!(shops.shown(), [5, 5]);
+    shops.sell(0, 1);
+    shops.poll(0);
+    shops.sync();
+    shops.set(0, 4);
+    shops.sync();
+    shops.node.now += 11 * SECOND_MS;
+    shops.poll(0);
+    shops.sync();
+    assert_eq!(shops.shown(), [6, 6]);
     shops.add(-1);
-    shops.assert(7, &[]);
+    shops.assert(6, &[]);
+    shops.add(-1);
+    assert_eq!(shops.shown(), [5, 5]);
+}
+
+// The second push would pass for the first, whose units would be withheld when it lands.
+#[test]
+fn a_later_lost_push_does_not_pass_for_a_lost_difference() {
+    let (mut shops, revision) = Shops::stalled(Ask, -3);
+    shops.give_up(revision);
+    shops.change_elsewhere(-3);
+    let step = shops.node.intend("a", &shops.sku);
+    let Some(PushStep::Push { revision, .. }) = step else { panic!("{step:?}") };
+    shops.overwrite(0, 4);
+    shops.give_up(revision);
+    shops.add(-3);
+    shops.assert(4, &[]);
 }
 
 // The next owner knows nothing of the call.

@@ -69,7 +69,7 @@ impl ListingLeeway {
     }
 
     /// Uses up the leeway of absorbed units for as many `units` of a reading at `found_at` as it covers, and returns the rest.
-    fn offset(&mut self, mut units: i64, found_at: Millis) -> i64 {
+    pub(crate) fn offset(&mut self, mut units: i64, found_at: Millis) -> i64 {
         let covers = |excused: &ExcusedUnits| excused.read_after == 0 && excused.since <= found_at;
         for excused in self.0.iter_mut().rev().filter(|excused| covers(excused)) {
             let taken = units.clamp(excused.units.min(0), excused.units.max(0));
@@ -81,7 +81,7 @@ impl ListingLeeway {
     }
 
     /// Uses up leeway for a difference. Returns false, and uses none, if there is too little.
-    pub(crate) fn take(&mut self, mut units: i64, found_at: Millis) -> bool {
+    fn take(&mut self, mut units: i64, found_at: Millis) -> bool {
         let sign = units.signum();
         if self.covered(sign, found_at) < units.abs() {
             return false;
@@ -150,7 +150,8 @@ impl Listing {
         self.discrepancy.leeway.0.retain(|excused| !excused.is_settled || now < excused.until);
         let quantities = self.explained_quantity().zip(before.explained_quantity());
         let absorbed = quantities.map_or(0, |(new, old)| new - old - pushed.unwrap_or(0));
-        self.follow_lost_difference(absorbed);
+        let is_absolute = before.push.in_flight().is_some_and(|push| !push.is_relative);
+        self.follow_lost_difference(absorbed, is_absolute && pushed.is_none());
         let lost = match (before.push.in_flight(), pushed) {
             (Some(push), None) => Some(push.quantity - push.from),
             _ => None,

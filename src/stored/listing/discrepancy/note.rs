@@ -10,7 +10,7 @@ use types::fact::WriteOrigin;
 
 use crate::Millis;
 use crate::limits::{CLOCK_AHEAD_MS, LEVEL_MAX, QUIET_AFTER_MS, SECOND_MS};
-use crate::listing::{Discrepancy, Listing};
+use crate::listing::{DifferenceOrigin, Discrepancy, Listing};
 
 /// How far orders and pushes may have affected an edit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -146,7 +146,14 @@ impl Listing {
         let hidden: i64 = ended.map(|found| found.note.earlier_sales).sum();
         *earlier_sales =
             if is_accepted { (*earlier_sales + hidden).min(self.range.open().sold) } else { 0 };
-        unexplained.forget_surplus(through);
+        if is_accepted {
+            unexplained.forget_surplus(through);
+            return;
+        }
+        // It may be a restock whose order is on its way. That order must not expect the units a second time.
+        for found in unexplained.edits_mut().filter(|it| it.units > 0 && it.since <= through) {
+            found.origin = DifferenceOrigin::LatePush;
+        }
     }
 
     /// Notes an order that moved `units` at the time `at` of the shop's clock.

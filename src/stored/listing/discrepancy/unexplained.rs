@@ -267,7 +267,10 @@ impl Unexplained {
                     -self.take(Evidence::Order, -units, |found| found.purchase == Some(purchase));
             }
         }
-        self.explain_by(Evidence::Order, since, units)
+        let rest = self.explain_by(Evidence::Order, since, units);
+        let is_rejected =
+            |found: &Difference| found.units > 0 && (1..=found.since).contains(&since);
+        rest.min(0) + self.take(Evidence::Order, rest.max(0), is_rejected)
     }
 
     fn explain_by(&mut self, evidence: Evidence, since: Millis, units: i64) -> i64 {

@@ -126,6 +126,9 @@ impl Listing {
         let at = at.filter(|at| *at <= now + CLOCK_AHEAD_MS);
         let is_crossed = at.unwrap_or(now) <= self.push.overwrites_until + CLOCK_AHEAD_MS;
         self.range.busy_at = now;
+        if let Some(lost) = &mut self.range.lost_difference {
+            lost.has_orders = true;
+        }
         self.note_order(units, at.unwrap_or(0), is_crossed);
         let margin = if is_crossed { 0 } else { CLOCK_AHEAD_MS };
         (at.map_or(0, |at| at.saturating_sub(margin)), is_crossed)

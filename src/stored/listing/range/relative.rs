@@ -10,9 +10,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::Millis;
-use crate::limits::{LATE_SETTING_KEEP_MS, LEVEL_MAX};
+use crate::limits::{LATE_SETTING_KEEP_MS, LEVEL_MAX, SETTING_KEEP_MS};
 use crate::listing::{InFlight, Listing, Unexplained};
-use crate::sync::drift::Edit;
 
 /// A relative push whose outcome is unknown. A listing has at most one, because the pushes after it are absolute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,22 +22,24 @@ pub struct LostDifference {
     /// A sale that passed for the push is absorbed with the other sign after its order.
     outstanding: i64,
     lost_at: Millis,
+    /// True if an order of the listing has arrived since.
+    #[serde(with = "formats::since_6")]
+    pub(super) has_orders: bool,
 }
 
 impl LostDifference {
     pub(super) const fn new(push: InFlight, lost_at: Millis) -> Self {
         let units = push.quantity - push.from;
-        Self { units, outstanding: units, lost_at }
+        Self { units, outstanding: units, lost_at, has_orders: false }
     }
 
     pub(super) fn absorb(&mut self, units: i64) {
         self.outstanding = self.outstanding.saturating_sub(units).clamp(-LEVEL_MAX, LEVEL_MAX);
     }
 
-    /// Returns true if the push explains the `ended` differences together with `earlier` units.
-    fn explains(self, ended: &Unexplained, earlier: i64) -> bool {
+    fn explains(self, ended: &Unexplained) -> bool {
         let Some(last) = ended.found().last() else { return false };
-        let units = ended.drifting() + earlier;
+        let units = ended.drifting();
         let outstanding = self.outstanding.clamp(self.units.min(0), self.units.max(0));
         // A negative quantity reads as 0.
         let is_cut_off = last.note.shown == Some(0) && (outstanding..0).contains(&units);
@@ -46,13 +47,25 @@ impl LostDifference {
             && (self.lost_at..self.lost_at + LATE_SETTING_KEEP_MS).contains(&last.since)
             && (units == outstanding || units == self.units || is_cut_off)
     }
+
+    /// Returns true if the `ended` units may be a part of a lowering that landed within its timeout, or before the reading
+    /// that follows it. Orders can split such units over two polls, and an overwritten sale hides some.
+    fn includes(self, ended: &Unexplained) -> bool {
+        let timely = self.lost_at..self.lost_at + 2 * SETTING_KEEP_MS;
+        self.has_orders
+            && (self.outstanding.max(self.units)..0).contains(&ended.drifting())
+            && ended.found().iter().all(|found| timely.contains(&found.since))
+    }
 }
 
 impl Listing {
     /// Counts the units that a reading absorbed towards the lost difference, or forgets one that can explain nothing more.
-    pub(crate) fn follow_lost_difference(&mut self, absorbed: i64) {
+    /// If a `later` push is lost too, they are more likely its units.
+    pub(crate) fn follow_lost_difference(&mut self, absorbed: i64, later: bool) {
         let Some(lost) = &mut self.range.lost_difference else { return };
-        lost.absorb(absorbed);
+        if !later {
+            lost.absorb(absorbed);
+        }
         if self.range.lost_push_units().is_none()
             && self.discrepancy.unexplained().edits().next().is_none()
         {
@@ -61,19 +74,17 @@ impl Listing {
     }
 
     /// Drops the `ended` differences if a lost relative push caused them. A push explains units only once.
-    ///
-    /// An order can split its units over two readings, and the first part may be the `question` by now. Returns true if the
-    /// push explains that too.
-    pub fn explain_by_lost_difference(&mut self, ended: &mut Unexplained, question: Edit) -> bool {
-        let Some(lost) = self.range.lost_difference else { return false };
-        let asked = if question.found_at >= Some(lost.lost_at) { question.units } else { 0 };
-        let Some(earlier) = [0, asked].into_iter().find(|units| lost.explains(ended, *units))
-        else {
-            return false;
-        };
-        self.range.lost_difference = None;
+    pub fn explain_by_lost_difference(&mut self, ended: &mut Unexplained) {
+        let Some(lost) = &mut self.range.lost_difference else { return };
+        if lost.explains(ended) {
+            self.range.lost_difference = None;
+        } else if lost.includes(ended) {
+            lost.units -= ended.drifting();
+            lost.absorb(ended.drifting());
+        } else {
+            return;
+        }
         self.discrepancy.clear_overwrite();
         *ended = Unexplained::default();
-        earlier != 0
     }
 }

@@ -100,11 +100,6 @@ impl Listing {
         let of_others =
             if Some(self.known_at()) < arrived { self.range.unseen.units.max(0) } else { 0 };
         let retractable = self.range.unseen.units - of_others;
-        // The retracted units that open sales cannot cover, and that must therefore be unseen ones.
-        let unseen = (units - self.range.open.sold).min(retractable).max(0);
-        // An unseen sale may still lower a later reading. Leeway is the allowance that keeps such a drop from counting
-        // as an edit. A sale at another location will cause no drop here, so its leeway ends.
-        self.discrepancy.leeway.take(-unseen, Millis::MAX);
         // The open and unseen sales that remain. Below zero, units are gone that the order no longer explains.
         let left = retractable + self.range.open.sold - units;
         // It is unknown which sales were this order's. As many as possible stay open, so that a reading may still show them.
@@ -119,8 +114,10 @@ impl Listing {
         if self.range.shown.is_some() {
             self.discrepancy.unexplained_mut().find(left.min(0), now, terms.timeout_ms);
         }
+        // Units that are no longer unseen need no leeway for a later fall. It would excuse an edit.
+        let retracted = (before.units - self.range.unseen.units.max(0)).max(0);
+        self.discrepancy.leeway.offset(-retracted, Millis::MAX);
         let was_included = before.included_at > 0 && arrived <= Some(before.included_at);
-        let included = (before.units - self.range.unseen.units.max(0)).max(0);
-        self.discrepancy.unexplained_mut().explain(if was_included { included } else { 0 })
+        self.discrepancy.unexplained_mut().explain(if was_included { retracted } else { 0 })
     }
 }
