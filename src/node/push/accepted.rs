@@ -146,7 +146,8 @@ impl AcceptedPush {
     /// Returns true if a sale waits, and the listing has moved by as many units as the push changes. Further readings will
     /// hardly tell whether it was carried out.
     fn is_hidden_in(&self, shown: i64) -> bool {
-        let moved = self.moved + (shown - self.without).abs();
+        // An earlier push may have overwritten the sales that `without` allows for.
+        let moved = (self.moved + (shown - self.without).abs()).max(self.row.from - shown);
         self.is_awaited && (self.row.quantity - self.row.from).abs() <= moved
     }
 
@@ -494,5 +495,21 @@ impl<A: ClusterView> Pusher<A> {
             }
         });
         found
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // A lowering from 148 to 146 and a later sale leave 145, and so do three sales without it. The next sale would wait in vain.
+    #[test]
+    fn overwritten_sales_hide_a_lowering() {
+        let place = connectors::OfferAddress::default();
+        let row = QuantityRow { place, quantity: 146, from: 148, is_relative: false };
+        let push =
+            AcceptedPush { without: 145, moved: 1, is_awaited: true, ..AcceptedPush::new(row, 1) };
+        assert!(push.is_hidden_in(145));
+        assert!(!AcceptedPush { without: 147, ..push }.is_hidden_in(147));
     }
 }

@@ -246,7 +246,9 @@ impl<A: ClusterView> Pusher<A> {
                 });
                 let left = allocation.map_or(0, |allocation| allocation.available_to_sell);
                 let behind = self.retries.behind(sku);
-                (behind, left >= FEW, !self.tiers.is_fast(sku), deadline, sku.to_string())
+                // A listing that has failed may need a call of its own, which it gets only as the first.
+                let is_slow = !self.tiers.is_fast(sku) && !self.retries.has_failed(sku);
+                (behind, left >= FEW, is_slow, deadline, sku.to_string())
             });
             ranked.collect::<Vec<_>>()
         });

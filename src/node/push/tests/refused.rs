@@ -32,6 +32,29 @@ async fn a_listing_that_breaks_its_calls_is_soon_alone() {
     assert_eq!(shop.shows(4), 8);
 }
 
+// After a failed call, a listing needs a call of its own. It would never get one while a faster seller is due.
+#[tokio::test(start_paused = true)]
+async fn a_listing_whose_call_failed_does_not_starve() {
+    let node = world(Definition { rate_milli: 100_000, ..definition() }, 1, 2);
+    let shop = FakeShop::with(10, 0);
+    start(&node, 1, &shop);
+    node.moved(MovementKind::Receipt, 0..2, 9_999);
+    at_rest(&node).await;
+    for _ in 0..20 {
+        node.moved(MovementKind::Sale, 0..1, 1);
+        at_rest(&node).await;
+    }
+    shop.lock().unreadable.insert(sku(1));
+    node.moved(MovementKind::Sale, 1..2, 1);
+    sleep(Duration::from_secs(10)).await;
+    shop.lock().unreadable.clear();
+    for _ in 0..500 {
+        node.moved(MovementKind::Sale, 0..1, 1);
+        sleep(Duration::from_millis(20)).await;
+    }
+    assert_eq!(shop.shows(1), 9_998);
+}
+
 // A listing that the channel accepts no more today is due all the time. Constant retries would use up the calls of
 // others.
 #[tokio::test(start_paused = true)]
