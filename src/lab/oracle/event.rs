@@ -119,6 +119,14 @@ pub enum StockEvent {
         units: Units,
         webhook: Webhook,
     },
+    /// Something looks like a change of the stock, until the channel's orders show that it is none.
+    Misleading {
+        channel: String,
+        /// The units by which the stock seems to have changed.
+        units: Units,
+        /// The webhook that tells the truth. Without one, a poll does.
+        webhook: Webhook,
+    },
     /// The marketplace changed an offer on request of an API client.
     Set {
         channel: String,
@@ -219,6 +227,7 @@ impl StockEvent {
             | Self::HoldEnded { channel, .. }
             | Self::Copied { channel, .. }
             | Self::Unplaced { channel, .. }
+            | Self::Misleading { channel, .. }
             | Self::Set { channel, .. }
             | Self::Unconfirmed { channel, .. }
             | Self::NotRestocked { channel, .. }

@@ -195,7 +195,11 @@ impl Judge {
             | StockEvent::Overwritten { channel, quantity } => {
                 self.with_offer(item, channel, |offer| offer.edited(*quantity));
             }
-            StockEvent::Unplaced { .. }
+            // A hub may take it off one share.
+            StockEvent::Unplaced { .. } => {
+                self.stocks.entry(item.clone()).or_default().received = None;
+            }
+            StockEvent::Misleading { .. }
             | StockEvent::NotRestocked { .. }
             | StockEvent::Unconfirmed { .. } => {}
             StockEvent::Refused { channel } => {

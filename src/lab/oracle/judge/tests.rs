@@ -875,8 +875,22 @@ fn a_skipped_restock_with_a_lost_webhook_is_excused_once() {
         let (channel, webhook) = ("a".into(), Webhook::Lost);
         run.judge.down(0, "a");
         run.take(0, &StockEvent::Cancelled { channel, units: 1, is_restocked: false, webhook });
-        run.is_set(0, "b", 11).sells(SECOND, "a", 3).is_set(SECOND, "b", shown);
-        run.ends(MINUTE).0.late
+        run.is_set(0, "b", 11).sells(2 * MINUTE, "a", 3).is_set(2 * MINUTE, "b", shown);
+        run.ends(3 * MINUTE).0.late
     };
     assert_eq!([7, 6].map(late), [0, 1]);
+}
+
+// A lowering that lands after its timeout looks like a sale, so all shops must lack its units until a poll.
+#[test]
+fn a_misleading_fall_excuses_its_units_until_a_poll() {
+    let missed = |shown, at| {
+        let mut run = Run::shared(10);
+        run.judge.polls_within(MINUTE);
+        let (channel, webhook) = ("a".into(), Webhook::Lost);
+        run.take(0, &StockEvent::Misleading { channel, units: -2, webhook });
+        !run.is_set(0, "b", shown).missed_with_faults(at).is_empty()
+    };
+    assert!(!missed(8, MINUTE - 1));
+    assert!(missed(8, MINUTE) && missed(7, SECOND) && missed(11, SECOND));
 }

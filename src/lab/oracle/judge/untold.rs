@@ -74,6 +74,9 @@ impl Judge {
             StockEvent::Copied { units, webhook, .. } => {
                 vec![of_order(webhook, Leeway::of_change(units), SALE_MS)]
             }
+            StockEvent::Misleading { units, webhook, .. } => {
+                vec![of_order(webhook, Leeway::of_change(-units), SALE_MS)]
+            }
             // Only a call tells the place, so it is unknown until the hub has recovered from an outage.
             StockEvent::Unplaced { units, webhook, .. } => {
                 let recovered = self.recovered_by.get(channel).copied().unwrap_or(0);

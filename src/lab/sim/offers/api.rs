@@ -100,9 +100,11 @@ impl StorefrontApi {
             }
             CallPlan { fate, there, back, timeout: TIMEOUT, repeated_after: None }
         });
+        let is_late = matches!(plan.fate, CallFate::Late(_));
+        let (shop, late) = (self.shop, if is_late { settings.to_vec() } else { Vec::new() });
         let at_shop = move |world: &mut World| {
             let now = world.now;
-            carry_out(world.fronts(), now)
+            world.fronts().land_late(now, shop, &late, |fronts| carry_out(fronts, now))
         };
         plan.run(&self.sim, at_shop).await
     }

@@ -10,14 +10,14 @@ use oracle::{JudgedItem, StockEvent, Webhook};
 use state::command::Fact;
 
 use super::api::APPLIED_LATE_MS_MAX;
-use super::edits::EditTruth;
+use super::edits::{EDITED, EditTruth};
 use super::judges::Judges;
 use super::kinds::{
     COUNTER, KINDS, StorefrontKind, judged_as, judged_channels, offer_at, offers, place_of,
 };
 use super::order::StorefrontOrder;
 use super::plain::PlainHub;
-use super::troubles::{Trouble, Troubles};
+use super::troubles::{Trouble, Troubles, shop_of};
 use super::warehouses::Layout;
 use crate::LOCATION;
 use crate::market::call;
@@ -338,6 +338,12 @@ impl Storefronts {
             let event = |channel| StockEvent::NotRestocked { channel, units, for_ms };
             self.judge_offer(now, shop, &order.offer, event);
         }
+        let is_edited = EDITED.iter().any(|(kind, _)| shop_of(*kind) == shop);
+        if is_restocked && is_edited && self.troubles.has(Trouble::Edits) {
+            // A typed number includes the restock, so the stock on hand is too high until its order arrives.
+            let event = |channel| StockEvent::Misleading { channel, units, webhook };
+            self.judge_offer(now, shop_of(ShopKind::Odoo), &order.item.sku, event);
+        }
         let event = |channel| StockEvent::Cancelled { channel, units, is_restocked, webhook };
         self.judge_offer(now, shop, &order.offer, event);
         Some(order)
@@ -474,6 +480,27 @@ impl Storefronts {
         }
         let (names, until) = (judged_channels(self.shop(shop).kind), until - self.began);
         self.judges.each(|judge| names.iter().for_each(|name| judge.stalls(name, until)));
+    }
+
+    /// Carries out a push whose sender has given up. The units that it takes off an offer look like a sale.
+    pub(super) fn land_late<T>(
+        &mut self,
+        now: u64,
+        shop: usize,
+        rows: &[(String, i64)],
+        carry_out: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        let before: Vec<_> = rows.iter().map(|(offer, _)| self.shop(shop).shows(offer)).collect();
+        let result = carry_out(self);
+        for ((offer, _), before) in rows.iter().zip(before) {
+            let units = self.shop(shop).shows(offer).zip(before).map_or(0, |(new, old)| new - old);
+            if units < 0 {
+                let webhook = Webhook::Lost;
+                let event = |channel| StockEvent::Misleading { channel, units, webhook };
+                self.judge_offer(now, shop, offer, event);
+            }
+        }
+        result
     }
 
     /// Returns true if an offer shows all units that can truly be sold. In `split`, no offer has to.
