@@ -10,7 +10,7 @@ use super::polls::lists_within_ms;
 use crate::channel::Channel;
 use crate::ledger::MovementKind;
 use crate::limits::{CLOCK_AHEAD_MS, CLOCKS_APART_MS, COUNTED_KEEP_MS, LISTED_WITHIN_MS};
-use crate::listing::{Counted, Listing, ListingId, ListingKey, Unexplained};
+use crate::listing::{Counted, Listing, ListingId, ListingKey, Overlap, Unexplained};
 use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
@@ -164,7 +164,9 @@ impl Engine {
         if !is_shop || units == rest && asked == 0 && !is_asked && !is_counted {
             return;
         }
-        let (sold, restocked) = ((asked - rest).max(0), (rest - asked).max(0));
+        // A sale from before a count may have explained the units of a later sale, which no reading will find gone.
+        let sold = (asked - if is_counted { units } else { rest }).max(0);
+        let restocked = (rest - asked).max(0);
         self.change_listing(id, |listing| {
             // The order may be later than the reading. Then the next one finds its units again.
             listing.range.require_reading();
@@ -193,6 +195,26 @@ impl Engine {
             self.put_edit(work, id, Edit { units: edit.units + sold, kept, ..edit });
         } else {
             self.correct_count(work, id, sold);
+        }
+    }
+
+    /// Requests a recount if a reading has closed some of the `earlier` sales, which an accepted number seemed to include. Either
+    /// they followed its reading after all, or later sales have passed for them.
+    pub(super) fn doubt_count(&mut self, work: &mut Work, id: &ListingId, earlier: i64) {
+        let listing = (earlier > 0).then(|| self.data.listing_at(id)).flatten();
+        let Some(listing) = listing.filter(|it| it.discrepancy.earlier_sales < earlier) else {
+            return;
+        };
+        let edit = self.data.settled_edit(id);
+        if edit.units > 0 {
+            self.put_edit(work, id, Edit { overlap: Overlap::Inexact, ..edit });
+        } else if let Some(answered) = self.data.drifts.answered.get(id)
+            && listing.discrepancy.counted.is_some_and(|count| count.change == answered.change)
+            && let Some(location) = self.data.sources_at(id, &listing).first().cloned()
+        {
+            for (part, _) in self.data.stocked_parts(&id.sku) {
+                self.request_count(work, &part, &location);
+            }
         }
     }
 

@@ -125,11 +125,11 @@ impl Engine {
 
     /// Returns true if a push can be sent as a difference, which overwrites no sale.
     ///
-    /// A lost difference may be added on top of a later push. So the pushes after a lost one are absolute, and so are raises of
-    /// split stock, which must never show too much.
+    /// A lost difference may be added on top of a later push. So pushes are absolute while a lost one may still land, and so
+    /// are raises of split stock, which must never show too much.
     fn may_be_relative(&self, id: &ListingId, listing: &Listing, from: i64, quantity: i64) -> bool {
         from.min(quantity) > 0
-            && listing.range.lost_push_units().is_none()
+            && listing.range.unanswered().is_none()
             && (quantity < from || !self.data.takes_split_stock(&id.sku))
     }
 
@@ -326,6 +326,7 @@ impl Engine {
             _ => None,
         };
         self.include_sales(work, &listing_id, included.get());
+        self.doubt_count(work, &listing_id, before.discrepancy.earlier_sales - included.get());
         // A test push in shadow mode does not count as a live push of the channel.
         self.record_settled(
             work,

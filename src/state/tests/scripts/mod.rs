@@ -84,8 +84,8 @@ macro_rules! scripts {
 
 scripts! {
     allocation: a_kit_and_its_parts a_kit_gives_way a_restock_during_a_raise a_share_that_is_missing
-        a_sum_and_its_places a_sum_is_split a_sum_of_locations
-        escrow_and_shares pre_orders_by_policy raises shares two_channels_sell_the_last_unit;
+        a_sum_and_its_places a_sum_is_split a_sum_of_locations escrow_and_shares pre_orders_by_policy raises shares
+        two_channels_sell_the_last_unit;
     channels: closed_channels going_live listings_taken_out owners paused places removed_channels;
     deliveries: dead_letters deliveries movements_told origins reloads;
     erp: a_copy_in_an_erp a_delivery_from_two_warehouses a_one_sided_order a_restored_erp a_sum_in_an_erp
@@ -95,17 +95,15 @@ scripts! {
     orders: a_copy_of_an_order an_order_older_than_its_stock an_order_that_is_not_paid_yet
         an_order_that_names_no_listing cancellations fulfilment held_units orders_closed_by_hand
         orders_in_any_order shipped_from_another_place sold_before_it_was_connected two_orders_at_two_places;
-    pushes: a_lowering_that_may_be_a_sale
-        a_refused_number a_restore a_sale_between_reading_and_setting an_adapted_push_without_an_answer
-        an_answer_that_is_lost feeds pushing six_sales_after_a_receipt;
+    pushes: a_lowering_that_may_be_a_sale a_refused_number a_restore a_sale_between_reading_and_setting
+        an_adapted_push_without_an_answer an_answer_that_is_lost feeds pushing six_sales_after_a_receipt;
     readings: a_count_at_the_channel a_late_order_just_before_an_answer a_lost_webhook a_reading_that_lags
         a_restock_that_hides_a_sale a_second_writer an_edit_by_hand an_opening_count an_order_that_moves_and_hides_a_sale
         an_order_that_moves_is_no_part_of_an_edit an_order_that_moves_reopens_no_sale drifts observations
         readings_told_again two_orders_that_move_excuse_no_edit two_sales_that_are_listed_late;
     skus: a_report_from_before_a_rename a_sku_is_renamed a_sku_without_stock skus_are_found skus_are_merged
         two_skus_swap_their_names;
-    stock: a_late_holder
-        counts escrow kits notices pre_orders receipt_transfer_incoming requests reservations returns;
+    stock: a_late_holder counts escrow kits notices pre_orders receipt_transfer_incoming requests reservations returns;
 }
 
 #[test]

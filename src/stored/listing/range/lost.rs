@@ -33,7 +33,7 @@ pub struct Unanswered {
     /// Until when other feeds than the awaited one may be applied, or orders for their units may arrive; 0 without such feeds.
     #[serde(with = "formats::since_4")]
     pub feeds_until: Millis,
-    /// True if a raise is among the pushes.
+    /// True if a raise that no reading has shown is among the pushes.
     #[serde(with = "formats::since_6")]
     pub has_raise: bool,
 }

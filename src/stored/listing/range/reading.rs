@@ -193,8 +193,10 @@ impl Listing {
         self.range.must_read |=
             self.range.may_have_drafts() && !self.range.since_request.is_empty();
         self.range.end_unanswered(now);
-        if let Some(push) = &mut self.range.unanswered {
-            push.is_read = true;
+        if let Some(lost) = &mut self.range.unanswered {
+            lost.is_read = true;
+            // A higher quantity shows that the raise was applied, so the units that it lacks are sold.
+            lost.has_raise &= push.is_none_or(|push| quantity <= push.from);
         }
         // A raise that was applied cannot be applied again. A lowering is not certain, because it can look like a sale.
         let is_raised = push.is_some_and(|push| push.quantity == quantity && quantity > push.from);

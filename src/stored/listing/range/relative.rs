@@ -13,7 +13,7 @@ use crate::Millis;
 use crate::limits::{LATE_SETTING_KEEP_MS, LEVEL_MAX, SETTING_KEEP_MS};
 use crate::listing::{InFlight, Listing, Unexplained};
 
-/// A relative push whose outcome is unknown. A listing has at most one, because the pushes after it are absolute.
+/// A relative push whose outcome is unknown. A listing remembers only the newest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LostDifference {
     /// The units that the push adds; below zero for a lowering.
