@@ -57,6 +57,7 @@ pub mod survey;
 pub mod upkeep;
 mod writes;
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -108,7 +109,7 @@ const PREPARED: Duration = Duration::from_secs(60);
 /// How long a command of the poller may take.
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Orders fetched in one go.
-const ORDERS_MAX: usize = 32;
+const ORDERS_MAX: usize = 8;
 /// Pause before an order is fetched again, after a success or a failure. Each failure doubles it.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(300);
@@ -437,9 +438,10 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         tried.retain(|order, _| waits(order));
         let now = Instant::now();
         let due = |order: &String| tried.get(order).is_none_or(|tried| tried.next <= now);
-        let due: Vec<_> =
-            waiting.into_iter().filter(|(order, _)| due(order)).take(ORDERS_MAX).collect();
-        for (order, requested) in due {
+        let mut due: Vec<_> = waiting.into_iter().filter(|(order, _)| due(order)).collect();
+        // The newest go first, so that the backlog of an outage delays no new sale.
+        due.sort_by_key(|(_, requested)| Reverse(*requested));
+        for (order, requested) in due.into_iter().take(ORDERS_MAX) {
             let first = Tried { next: now, failures: 0, rejections: 0, fetched: None };
             let tried = tried.entry(order.clone()).or_insert(first);
             let outcome = self.fetch_one(&order, requested, tried).await;

@@ -53,7 +53,7 @@ impl RetrySchedule {
         rows: impl Iterator<Item = (&'a QuantityRow, &'a RowOutcome)>,
     ) {
         let mut inner = self.0.lock();
-        let mut recovers = false;
+        let (mut recovers, took_before) = (false, inner.took);
         for (row, outcome) in rows {
             let sku = row.place.sku.as_str();
             match outcome {
@@ -79,8 +79,11 @@ impl RetrySchedule {
         }
         inner.fails = false;
         if recovers {
-            let others = inner.rests.values_mut();
-            others.for_each(|rest| rest.together = rest.together.saturating_mul(2));
+            for rest in inner.rests.values_mut() {
+                // If nothing was accepted since its failure, the channel was probably down.
+                let was_down = took_before <= Some(rest.since);
+                rest.together = if was_down { usize::MAX } else { rest.together.saturating_mul(2) };
+            }
         }
     }
 

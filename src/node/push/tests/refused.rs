@@ -32,6 +32,22 @@ async fn a_listing_that_breaks_its_calls_is_soon_alone() {
     assert_eq!(shop.shows(4), 8);
 }
 
+// An outage has halved the calls down to single listings. Doubling them again would take longer than a sale may.
+#[tokio::test(start_paused = true)]
+async fn after_an_outage_the_listings_go_together_again() {
+    let node = world(Definition { rate_milli: 100_000, ..definition() }, 1, 30);
+    let shop = FakeShop::with(100, 0);
+    start(&node, 1, &shop);
+    node.moved(MovementKind::Receipt, 0..30, 9);
+    at_rest(&node).await;
+    let before = shop.sent().len();
+    (0..60).for_each(|_| shop.fails(PushError::Refused("no connection".into())));
+    node.moved(MovementKind::Sale, 0..30, 1);
+    at_rest(&node).await;
+    assert!((0..30).all(|n| shop.shows(n) == 8));
+    assert_eq!(shop.sent().len() - before, 60 + 2);
+}
+
 // After a failed call, a listing needs a call of its own. It would never get one while a faster seller is due.
 #[tokio::test(start_paused = true)]
 async fn a_listing_whose_call_failed_does_not_starve() {
