@@ -267,12 +267,11 @@ impl TrueStock {
     }
 
     /// The units that an audit of a channel cannot find: orders and confirmations that may still be on their way to the
-    /// hub, another channel's unread decrease, and a decrease of which both numbers are right.
+    /// hub, another channel's unsettled edit, and a decrease of which both numbers are right.
     pub(crate) fn in_transit(&self, at: Millis, channel: &str) -> Leeway {
         let due = self.due().filter(|(until, _)| at < *until).map(|(_, leeway)| leeway);
-        let is_unseen_edit = |event: &Untold| {
-            event.excuse == Excuse::Undecided || event.channel != channel && event.leeway.more > 0
-        };
+        let is_unseen_edit =
+            |event: &Untold| event.excuse == Excuse::Undecided || event.channel != channel;
         let untold = self.untold.at(at).filter(|event| {
             event.excuse >= Excuse::WebhookLost
                 || event.reach == Reach::All && is_unseen_edit(event)

@@ -686,6 +686,17 @@ fn an_audit_need_not_name_a_passing_difference() {
     assert_eq!(run.audited("b", true, ""), 1);
 }
 
+// Another program's zero looks like a sale until a poll, so the other shops rightly show 0 meanwhile.
+#[test]
+fn an_audit_need_not_name_an_unsettled_edit_of_another_channel() {
+    let mut run = Run::shared(10);
+    run.take(0, &StockEvent::Overwritten { channel: "a".into(), quantity: 0 });
+    run.is_set(SECOND, "b", 0).judge.audit_begins(2 * SECOND, "b");
+    assert_eq!(run.audited("b", true, ""), 0);
+    run.judge.audit_begins(20 * MINUTE, "b");
+    assert_eq!(run.audited("b", true, ""), 1);
+}
+
 // A hub could call each audit incomplete.
 #[test]
 fn only_an_outage_lets_an_incomplete_audit_report_an_offer() {

@@ -1,6 +1,6 @@
 //! An order of a simulated marketplace as a hub learns of it.
 
-use marketplace::{OriginalOrder, ShopKind, ShopOrder};
+use marketplace::{OriginalOrder, ShopOrder};
 use oracle::JudgedItem;
 use serde_json::{Value, json};
 use state::command::{AssignedUnits, Fact};
@@ -46,7 +46,7 @@ impl StorefrontOrder {
             ships_from: place_of(kind, &line.sku),
             units: line.ordered,
             is_cancelled: line.wanted() == 0,
-            is_restocked: line.wanted() == 0 && kind.shop == ShopKind::WooCommerce,
+            is_restocked: line.wanted() == 0 && kind.restocks,
             is_unpaid: order.holds_units(),
             copy_of: order.copy_of.clone(),
             placed,
