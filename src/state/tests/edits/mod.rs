@@ -916,6 +916,15 @@ impl Shops {
         }
     }
 
+    /// Cancels the first shop's first order. Returns its webhook, which states the restock.
+    fn restock_first_order(&mut self) -> Fact {
+        let restock = OrderChange::Cancel { restocks: true };
+        let mut fact = self.stores[0].change(0, restock, self.node.now).unwrap();
+        let Fact::Image { traits, .. } = &mut fact else { panic!("{fact:?}") };
+        traits.get_or_insert_default().is_restocked = true;
+        fact
+    }
+
     /// Ends a stalled push with a reading.
     fn give_up(&mut self, revision: u64) {
         let (intent, read) = ((self.node.epoch("a"), revision), Settled::Observed(self.shown()[0]));
@@ -947,14 +956,31 @@ fn a_difference_that_lands_late_needs_no_person() {
     }
 }
 
+// The reading shows both, but the sale passes for an overwritten one. The restock must not be expected a second time.
+#[test]
+fn a_crossed_sale_that_is_cancelled_during_a_reading_is_no_edit() {
+    let mut shops = Shops::with(Ask, 1, 0);
+    shops.receive(10);
+    shops.sync();
+    shops.sell(0, 3);
+    shops.poll(0);
+    assert_eq!(shops.node.intend("a", &shops.sku), Some(PushStep::Observe));
+    let intent = (shops.node.epoch("a"), shops.node.index);
+    shops.node.now += 3 * SECOND_MS;
+    let cancelled = shops.restock_first_order();
+    shops.deliver(0, vec![cancelled]);
+    shops.node.apply(common::settle("a", intent, &shops.sku, 0, Settled::Observed(10)));
+    shops.rest();
+    shops.assert(10, &[]);
+}
+
 // The restock would be expected again after its order, and its unit would then be missing.
 #[test]
 fn a_rejected_surplus_may_be_a_restock() {
     let mut shops = Shops::new(Ask);
     shops.sell(0, 1);
     shops.rest();
-    let restock = OrderChange::Cancel { restocks: true };
-    let cancelled = shops.stores[0].change(0, restock, shops.node.now).unwrap();
+    let cancelled = shops.restock_first_order();
     shops.node.now += 2 * SECOND_MS;
     shops.set(0, 10);
     shops.sync();

@@ -176,6 +176,9 @@ impl Listing {
             // Reported writes explain readings regardless of their times.
             let has_writes = self.discrepancy.written.is_some_and(|write| write.is_counted);
             self.record_absorbed(rest, if has_writes { 0 } else { before.known_at() }, now);
+        } else {
+            // An open restock may have hidden it instead, and then shows in no later reading.
+            self.range.certain_restocks = (self.range.certain_restocks - unseen).max(0);
         }
         self.range.end_crossing();
         if self.discrepancy.overwrite == before.discrepancy.overwrite
