@@ -487,7 +487,9 @@ fn settle_unsold(mut available: i64, parts: &mut [SharingListing], full: bool, l
         part.retained -= part.missing;
     }
     settle(available, parts, full, low);
-    parts.iter_mut().for_each(|part| part.allocated += part.missing);
+    for part in parts {
+        part.allocated += part.missing;
+    }
 }
 
 /// Makes shares add up to what is available, with the smallest change. If `full` is set or a share is low, brings them
