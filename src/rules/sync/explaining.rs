@@ -198,8 +198,8 @@ impl Engine {
         }
     }
 
-    /// Requests a recount if a reading has closed some of the `earlier` sales, which an accepted number seemed to include. Either
-    /// they followed its reading after all, or later sales have passed for them.
+    /// Requests a recount if an accepted number may be too low. `earlier` sales are dated before that number, so later readings
+    /// should not find them gone. If one does, their time is wrong, or it has found newer sales instead.
     pub(super) fn doubt_count(&mut self, work: &mut Work, id: &ListingId, earlier: i64) {
         let listing = (earlier > 0).then(|| self.data.listing_at(id)).flatten();
         let Some(listing) = listing.filter(|it| it.discrepancy.earlier_sales < earlier) else {

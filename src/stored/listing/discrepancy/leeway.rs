@@ -177,7 +177,7 @@ impl Listing {
             let has_writes = self.discrepancy.written.is_some_and(|write| write.is_counted);
             self.record_absorbed(rest, if has_writes { 0 } else { before.known_at() }, now);
         } else {
-            // An open restock may have hidden it instead, and then shows in no later reading.
+            // The sale may be offset by an open restock instead of overwritten. No later reading would show that restock.
             self.range.certain_restocks = (self.range.certain_restocks - unseen).max(0);
         }
         self.range.end_crossing();

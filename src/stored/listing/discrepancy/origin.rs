@@ -12,7 +12,8 @@ pub enum DifferenceOrigin {
     Order,
     /// Another program wrote the quantity. Other listings are not lowered for these units.
     SecondWriter,
-    /// A push that was given up long ago may have been applied after all. A rejected surplus also waits so, without a question.
+    /// A push that was given up long ago may have been applied after all. Also marks a rejected surplus, so that a late restock
+    /// can still explain it. Neither becomes a question.
     LatePush,
     /// A lost push or the sale of a kit explains the units as well as an order would.
     LostPushOrKit,

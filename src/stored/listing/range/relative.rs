@@ -3,7 +3,8 @@
 //! Example: a push of -3 from 6 is lost, and the next push sets 3. The channel then adds the -3, and shows 0. These units are
 //! missing like any others, because they may be sold. If no order explains them, they are the lost push and no edit.
 //!
-//! The expected range is not widened, because that would hide edits and sales of every smaller size.
+//! The expected range is not widened, because that would hide edits and sales of every smaller size. Fewer units count as the
+//! push only if they are found within twice its timeout, and the listing has had an order since.
 //!
 //! Without this, the late update of `edits::a_difference_that_lands_late_needs_no_person` becomes a question.
 
@@ -60,7 +61,7 @@ impl LostDifference {
 
 impl Listing {
     /// Counts the units that a reading absorbed towards the lost difference, or forgets one that can explain nothing more.
-    /// If a `later` push is lost too, they are more likely its units.
+    /// `later` is true if the reading follows a newer unanswered push. The units then count for that push instead.
     pub(crate) fn follow_lost_difference(&mut self, absorbed: i64, later: bool) {
         let Some(lost) = &mut self.range.lost_difference else { return };
         if !later {
