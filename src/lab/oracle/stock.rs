@@ -59,12 +59,14 @@ pub(crate) struct Offer {
     pub(crate) payments: Vec<(Millis, Units)>,
     /// The times and units of recent cancellations that it did not restock.
     pub(crate) skipped_restocks: Vec<(Millis, Units)>,
-    /// The time until which a cancellation may have raised it without the hub's knowledge.
-    pub(crate) restocked_until: Millis,
+    /// The time until which a cancellation, or an unanswered push before an outage, may have changed it without the hub's knowledge.
+    pub(crate) uncertain_until: Millis,
     /// The times at which pushes overwrote sales, with the units.
     overwritten: Vec<(Millis, Units)>,
-    /// The recent pushes that got no answer, oldest first: the end of each one's excuse, and its quantity.
-    unanswered: Vec<(Millis, Units)>,
+    /// The recent pushes that got no answer, oldest first: the end of each one's excuse, its quantity, and its change.
+    unanswered: Vec<(Millis, Units, Units)>,
+    /// The change that the last push made.
+    pub(crate) pushed_by: Units,
     /// True if a raise got no answer, and no push was applied since.
     pub(crate) has_unanswered_raise: bool,
     /// Set if it has been wrong ever since an audit began.
@@ -100,13 +102,14 @@ impl Offer {
 
     /// The time until which a push that got no answer may still be applied, and be corrected.
     pub(crate) fn unanswered_until(&self) -> Millis {
-        self.unanswered.last().map_or(0, |(until, _)| *until)
+        self.unanswered.last().map_or(0, |(until, ..)| *until)
     }
 
     pub(crate) fn unanswered(&mut self, at: Millis, quantity: Units, for_ms: Millis) {
-        self.unanswered.retain(|(until, _)| at < *until);
-        self.has_unanswered_raise |= quantity - self.held > self.free;
-        self.unanswered.push((at + for_ms + SALE_MS, quantity));
+        self.unanswered.retain(|(until, ..)| at < *until);
+        let change = quantity - self.held - self.free;
+        self.has_unanswered_raise |= change > 0;
+        self.unanswered.push((at + for_ms + SALE_MS, quantity, change));
         self.excuse_changes();
     }
 
@@ -132,11 +135,13 @@ impl Offer {
         pushes.map(|(_, units)| units).sum()
     }
 
-    /// Returns true if its quantity may be that of a push that got no answer. A raise that is added late lacks the sales since.
+    /// Returns true if its quantity may be that of a push that got no answer. A difference that is added late lands on top
+    /// of the sales and pushes since.
     fn shows_unanswered(&self, at: Millis) -> bool {
         let quantity = self.free + self.held;
-        let fits = |sent: Units| sent == quantity || self.has_unanswered_raise && sent > quantity;
-        self.unanswered.iter().any(|(until, sent)| at < *until && fits(*sent))
+        let mut recent = self.unanswered.iter().filter(|(until, ..)| at < *until);
+        recent
+            .any(|(_, sent, change)| *sent == quantity || *change > 0 && *change == self.pushed_by)
     }
 }
 

@@ -19,7 +19,7 @@ impl Judge {
                 Coincidence::SaleAtUnansweredPush
             }
             StockEvent::Sold { .. }
-                if at < offer.restocked_until && untold.any(is_untold_return) =>
+                if at < offer.uncertain_until && untold.any(is_untold_return) =>
             {
                 Coincidence::SaleAtUntoldRestock
             }

@@ -33,7 +33,7 @@ impl Judge {
         let offer = stock.offers.get(channel);
         for event in stock.untold.of_channel(at, channel) {
             let is_hidden = offer.is_some_and(|offer| {
-                event.since < offer.restocked_until.max(offer.unanswered_until())
+                event.since < offer.uncertain_until.max(offer.unanswered_until())
                     || offer.hidden_since(event.since) > 0
             });
             let window = match event.unread {
@@ -47,6 +47,15 @@ impl Judge {
                 _ => continue,
             };
             (event.until, event.unread) = (event.until.min(at + window), None);
+        }
+    }
+
+    /// Keeps the uncertain offers of a channel so `until` a time, because no reading is possible during its outage.
+    pub(super) fn prolong_uncertainty(&mut self, at: Millis, channel: &str, until: Millis) {
+        for offer in self.stocks.values_mut().filter_map(|stock| stock.offers.get_mut(channel)) {
+            if offer.uncertain_until == Millis::MAX || at < offer.unanswered_until() {
+                offer.uncertain_until = until;
+            }
         }
     }
 

@@ -113,6 +113,7 @@ impl Judge {
         self.excuse_changes(channel);
         self.note_skipped_restocks(at, channel);
         self.poll_from(at, channel, Millis::MAX);
+        self.prolong_uncertainty(at, channel, Millis::MAX);
     }
 
     /// Records that a channel's API answers again. The hub has the time window of a sale to catch up.
@@ -125,6 +126,7 @@ impl Judge {
         self.stalls(channel, noticed);
         self.recovered_by.insert(channel.into(), noticed);
         self.poll_from(at, channel, at);
+        self.prolong_uncertainty(at, channel, noticed);
     }
 
     /// Records that the hub cannot push to a channel until a time, because it waits for the answer to a call.
@@ -467,7 +469,7 @@ impl Judge {
         // A lost webhook excuses the same units already.
         let is_lost = untold().any(|event| event.excuse == Excuse::WebhookLost);
         if let Some(offer) = stock.offers.get_mut(channel) {
-            offer.restocked_until = offer.restocked_until.max(told_by.min(at + FOUND_MS));
+            offer.uncertain_until = offer.uncertain_until.max(told_by.min(at + FOUND_MS));
             offer.skipped_restocks.retain(|(skipped, _)| at < skipped + RETURN_MS);
             offer.skipped_restocks.extend((!is_restocked && !is_lost).then_some((at, units)));
         }
@@ -555,6 +557,7 @@ impl Judge {
         let Some(stock) = self.stocks.get_mut(item) else { return };
         let Some(offer) = stock.offers.get_mut(channel) else { return };
         let before = offer.shown();
+        offer.pushed_by = quantity - offer.held - offer.free;
         (offer.free, offer.refused_at, offer.raise_max) = (quantity - offer.held, None, None);
         let (shown, is_raised) = (offer.shown(), offer.shown() > before);
         offer.changes.retain(|change| !change.is_in(shown, 0));

@@ -905,3 +905,35 @@ fn a_misleading_fall_excuses_its_units_until_a_poll() {
     assert!(!missed(8, MINUTE - 1));
     assert!(missed(8, MINUTE) && missed(7, SECOND) && missed(11, SECOND));
 }
+
+// A difference lands on top of the push that replaced it. A raise of another size is the hub's own.
+#[test]
+fn only_the_size_of_an_unanswered_raise_excuses_it() {
+    for (raised_to, faults) in [(12, 0), (11, 1)] {
+        let mut run = Run::shared(10);
+        run.take(0, &StockEvent::Received { units: 3 });
+        run.take(
+            0,
+            &StockEvent::Unanswered { channel: "a".into(), quantity: 13, for_ms: 20 * SECOND },
+        );
+        run.sells(SECOND, "b", 4).is_set(7 * SECOND, "a", 9).is_set(15 * SECOND, "a", raised_to);
+        assert_eq!(run.judge.verdict(15 * SECOND).whole.raised_above_stock, faults, "{raised_to}");
+    }
+}
+
+// No reading during an outage can tell whether the push has landed.
+#[test]
+fn an_unanswered_push_hides_a_decrease_until_its_outage_ends() {
+    for (down_at, excuse) in [(10 * SECOND, Some(Excuse::Undecided)), (30 * SECOND, None)] {
+        let (mut run, channel) = (Run::shared(10), || String::from("a"));
+        run.take(
+            0,
+            &StockEvent::Unanswered { channel: channel(), quantity: 9, for_ms: 20 * SECOND },
+        );
+        run.judge.down(down_at, "a");
+        run.take(MINUTE, &StockEvent::Lowered { channel: channel(), units: 1 });
+        run.judge.up(2 * MINUTE, "a");
+        run.take(2 * MINUTE, &StockEvent::Noticed { channel: channel() });
+        assert_eq!(run.judge.wrong(3 * MINUTE)[0].excuse, excuse, "{down_at}");
+    }
+}

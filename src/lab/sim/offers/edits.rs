@@ -51,10 +51,11 @@ pub(super) enum EditTruth {
 /// An open question about an offer.
 struct Question {
     listing: ListingId,
-    number: u64,
     units: i64,
     /// True for a surplus that is only listed while its restock may be on its way.
     is_pending: bool,
+    /// False while further units wait for orders. An order can split one decrease over two readings.
+    is_complete: bool,
     shop: usize,
     offer: String,
 }
@@ -102,7 +103,9 @@ pub(super) async fn await_questions(sim: &Sim) {
     let (shop, until) = (shop_of(ShopKind::Ebay), Instant::now() + PAID_WITHIN);
     let is_unasked = |world: &mut World| {
         let open = questions(world);
-        let is_asked = |offer: &String| open.iter().any(|it| it.shop == shop && it.offer == *offer);
+        let is_asked = |offer: &String| {
+            open.iter().any(|it| it.shop == shop && it.offer == *offer && it.is_complete)
+        };
         world.fronts().plain.is_none() && !world.fronts().shop(shop).lowered.iter().all(is_asked)
     };
     while Instant::now() < until && sim.with(is_unasked) {
@@ -152,14 +155,14 @@ fn questions(world: &World) -> Vec<Question> {
     let data = world.log.head.state.data();
     let open = data.drifts.by_listing.entries().iter().filter_map(|(id, drift)| {
         let shop = KINDS.iter().position(|kind| kind.name == id.channel())?;
-        let offer = offer_of(&data.listing(id.channel(), &id.key.name(&id.sku))?.spec);
+        let listing = data.listing(id.channel(), &id.key.name(&id.sku))?;
         Some(Question {
             listing: id.clone(),
-            number: drift.number,
             units: drift.units,
             is_pending: drift.edit.units == 0,
+            is_complete: listing.missing() == 0,
             shop,
-            offer,
+            offer: offer_of(&listing.spec),
         })
     });
     open.collect()
@@ -190,7 +193,12 @@ fn note_question(world: &mut World, Question { listing, units, shop, offer, .. }
 
 /// Answers "the shop is right" where the stock has really changed, and "my stock is right" everywhere else.
 fn answer(world: &mut World) {
-    for Question { number, shop, offer, .. } in questions(world) {
+    for Question { listing, shop, offer, .. } in questions(world) {
+        // An answer may have changed or ended the other questions about the same stock.
+        let Some(open) = world.log.head.state.data().drifts.by_listing.get(&listing) else {
+            continue;
+        };
+        let number = open.number;
         let (now, fronts) = (world.now, world.fronts());
         let truth = fronts.shop(shop).edited.get(&offer).copied();
         if truth == Some(EditTruth::Mistake) {

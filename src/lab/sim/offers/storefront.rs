@@ -1,6 +1,6 @@
 //! The marketplaces of a run for the judge, which gets all their events.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use marketplace::{
@@ -87,6 +87,8 @@ pub(super) struct Storefront {
     pub(super) edited: BTreeMap<String, EditTruth>,
     /// The offers that a person has lowered by mistake.
     pub(super) lowered: Vec<String>,
+    /// The offers that no push has set since another marketplace sold them.
+    outdated: BTreeSet<String>,
     /// The units that each offer had ever sold at the pusher's last reading. Only eBay reports them.
     pub(super) sold: BTreeMap<String, i64>,
     /// The recent settings of each offer, if nothing but a lagging reading confirms them.
@@ -136,6 +138,7 @@ impl Storefront {
             offers,
             placed: BTreeMap::new(),
             lowered: Vec::new(),
+            outdated: BTreeSet::new(),
             edited,
             sold,
             unconfirmed,
@@ -303,6 +306,11 @@ impl Storefronts {
         let Purchase { shop, ref offer, units, is_paid } = *purchase;
         let order = self.shop(shop).sell(purchase, now);
         self.orders += u64::from(order.is_some());
+        if let Some(order) = order.as_ref().filter(|order| order.item.location == LOCATION) {
+            for other in (0..KINDS.len()).filter(|other| *other != shop) {
+                self.shop(other).outdated.insert(order.item.sku.clone());
+            }
+        }
         self.judge_offer(now, shop, offer, |channel| match order {
             None => StockEvent::TurnedAway { channel, units },
             Some(_) if is_paid => StockEvent::Sold { channel, units, webhook },
@@ -468,6 +476,7 @@ impl Storefronts {
     }
 
     fn was_set(&mut self, now: u64, shop: usize, offer: &str, quantity: i64) {
+        self.shop(shop).outdated.remove(offer);
         self.judge_offer(now, shop, offer, |channel| StockEvent::Set { channel, quantity });
     }
 
@@ -492,8 +501,11 @@ impl Storefronts {
     ) -> T {
         let before: Vec<_> = rows.iter().map(|(offer, _)| self.shop(shop).shows(offer)).collect();
         let result = carry_out(self);
-        for ((offer, _), before) in rows.iter().zip(before) {
-            let units = self.shop(shop).shows(offer).zip(before).map_or(0, |(new, old)| new - old);
+        let applies_later =
+            self.shop(shop).kind.shop.setting_manner() == SettingManner::AppliesLater;
+        for ((offer, sent), before) in rows.iter().zip(before) {
+            let after = if applies_later { Some(*sent) } else { self.shop(shop).shows(offer) };
+            let units = after.zip(before).map_or(0, |(new, old)| new - old);
             if units < 0 {
                 let webhook = Webhook::Lost;
                 let event = |channel| StockEvent::Misleading { channel, units, webhook };
@@ -503,11 +515,12 @@ impl Storefronts {
         result
     }
 
-    /// Returns true if an offer shows all units that can truly be sold. In `split`, no offer has to.
+    /// Returns true if an offer shows all units that can truly be sold, and not by chance. In `split`, no offer has to.
     pub(super) fn shows_stock(&mut self, shop: usize, offer: &str) -> bool {
         let stock = self.judges.available(&JudgedItem::new(offer, LOCATION));
-        let book = &self.shop(shop).book;
-        book.item_of(offer).is_ok_and(|item| book.on_sale(item) == stock) || self.judges.is_split
+        let Storefront { book, outdated, .. } = self.shop(shop);
+        let is_equal = book.item_of(offer).is_ok_and(|item| book.on_sale(item) == stock);
+        is_equal && !outdated.contains(offer) || self.judges.is_split
     }
 
     /// The merchant answers that the stock is right, and not an offer's edit.
