@@ -111,8 +111,8 @@ pub fn followed(row: &QuantityRow, shown: i64) -> QuantityRow {
     let follows = sold > 0 || row.is_relative && row.quantity > 0;
     let quantity = if follows { row.quantity.saturating_sub(sold).max(0) } else { row.quantity };
     let quantity = quantity.min(row.quantity.max(shown));
-    // A reading of 0 may hide a debt, and a push of 0 must end all sales.
-    let is_relative = row.is_relative && shown > 0 && quantity > 0;
+    // An unexpected 0 may hide a debt, and a push of 0 must end all sales.
+    let is_relative = row.is_relative && (shown > 0 || row.from == 0) && quantity > 0;
     QuantityRow { quantity, from: shown, place: row.place.clone(), is_relative }
 }
 
@@ -202,5 +202,13 @@ mod tests {
     fn a_raise_does_not_add_to_a_surplus() {
         let raise = QuantityRow { is_relative: true, ..row(50, 70) };
         assert_eq!([49, 60, 75].map(|shown| followed(&raise, shown).quantity), [69, 70, 75]);
+    }
+
+    // A difference would be added to a debt that the reading hides.
+    #[test]
+    fn only_an_expected_zero_gets_a_difference() {
+        let is_relative =
+            |from| followed(&QuantityRow { is_relative: true, ..row(from, 9) }, 0).is_relative;
+        assert_eq!([0, 2].map(is_relative), [true, false]);
     }
 }

@@ -126,11 +126,13 @@ impl Engine {
     /// Returns true if a push can be sent as a difference, which overwrites no sale.
     ///
     /// A lost difference may be added on top of a later push. So pushes are absolute while a lost one may still land, and so
-    /// are raises of split stock, which must never show too much.
+    /// are raises of split stock, which must never show too much. An unpaid order is the greater risk: it can be paid at any
+    /// moment, even at 0.
     fn may_be_relative(&self, id: &ListingId, listing: &Listing, from: i64, quantity: i64) -> bool {
-        from.min(quantity) > 0
-            && listing.range.unanswered().is_none()
-            && (quantity < from || !self.data.takes_split_stock(&id.sku))
+        let has_no_debt = listing.push.confirmed().is_some() && !listing.push.must_push();
+        let awaits_payment = listing.range.unpaid() > 0 && has_no_debt;
+        let is_plain = from > 0 && (quantity < from || !self.data.takes_split_stock(&id.sku));
+        quantity > 0 && listing.range.unanswered().is_none() && (is_plain || awaits_payment)
     }
 
     fn begin_push(&mut self, id: &ListingId, before: &Listing, push: InFlight, is_safe: bool) {

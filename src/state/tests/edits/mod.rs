@@ -20,7 +20,7 @@ use state::order::OrderTraits;
 use state::sync::checkout::{Cart, CartLine, CheckoutRequest, CheckoutStep, CheckoutVerdict};
 use state::sync::drift::{AskReason, Question, ShopDecision};
 use state::sync::edits::EditMode::{self, Accept, Ask, Overwrite};
-use state::sync::held::UnpaidLine;
+use state::sync::held::{UnpaidLine, UnpaidOrder};
 
 use crate::common::{self, Node, START, cases, image, policy, request};
 
@@ -1009,6 +1009,21 @@ fn a_difference_that_lands_within_its_timeout_is_recognised_in_parts() {
     shops.assert(6, &[]);
     shops.add(-1);
     assert_eq!(shops.shown(), [5, 5]);
+}
+
+// An absolute raise from 0 would overwrite the payment.
+#[test]
+fn a_listing_with_an_unpaid_order_is_raised_by_a_difference() {
+    let mut shops = Shops::with(Ask, 1, 1);
+    shops.change_elsewhere(-1);
+    shops.sync();
+    let lines = vec![UnpaidLine { listing: None, sku: Some(shops.sku.clone()), quantity: 1 }];
+    let order = UnpaidOrder { order: "1".into(), version: shops.node.now, for_ms: DAY_MS, lines };
+    shops.deliver(0, vec![Fact::Held(order)]);
+    shops.sync();
+    shops.receive(5);
+    let step = shops.node.intend("a", &shops.sku);
+    assert!(matches!(step, Some(PushStep::Push { from: 0, is_relative: true, .. })), "{step:?}");
 }
 
 // The second push would pass for the first, whose units would be withheld when it lands.
