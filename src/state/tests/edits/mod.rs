@@ -1026,6 +1026,21 @@ fn a_listing_with_an_unpaid_order_is_raised_by_a_difference() {
     assert!(matches!(step, Some(PushStep::Push { from: 0, is_relative: true, .. })), "{step:?}");
 }
 
+// The order follows a push that could have overwritten it, so only its time tells that the reading has found it.
+#[test]
+fn the_first_order_of_a_fast_clock_explains_its_reading() {
+    let mut shops = Shops::with(Ask, 1, 0);
+    shops.receive(10);
+    shops.sync();
+    let order = shops.stores[0].sell(&shops.sku, 1, shops.node.now + 7 * SECOND_MS);
+    shops.set(0, 9);
+    shops.sync();
+    shops.node.now += 1_400;
+    shops.deliver(0, vec![order]);
+    shops.rest();
+    shops.assert(9, &[]);
+}
+
 // The second push would pass for the first, whose units would be withheld when it lands.
 #[test]
 fn a_later_lost_push_does_not_pass_for_a_lost_difference() {
