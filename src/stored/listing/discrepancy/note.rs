@@ -76,6 +76,15 @@ impl Discrepancy {
             found.note.overlap = found.note.overlap.max(overlap);
         }
     }
+
+    /// Notes that no number includes the `units` of a sale at the time `at`, because it was made at another location.
+    pub(crate) fn forget_earlier_sales(&mut self, units: i64, at: Millis) {
+        self.earlier_sales = (self.earlier_sales - units).max(0);
+        let mut edits = self.unexplained.edits_mut();
+        if let Some(found) = edits.find(|it| it.units > 0 && at <= it.since + CLOCK_AHEAD_MS) {
+            found.note.earlier_sales = (found.note.earlier_sales - units).max(0);
+        }
+    }
 }
 
 impl Listing {

@@ -38,6 +38,9 @@ pub struct UnseenSales {
     /// When a reading last took some of them for a hidden part of an edit or a count; 0 without any.
     #[serde(with = "formats::since_6")]
     pub(crate) included_at: Millis,
+    /// When the newest of them stopped being open; 0 without any.
+    #[serde(with = "formats::since_6")]
+    added_at: Millis,
 }
 
 impl UnseenSales {
@@ -48,12 +51,18 @@ impl UnseenSales {
         let is_old = self.since + limits::LISTED_WITHIN_MS <= now;
         let (units, since) =
             if is_old { (self.units.min(0), now) } else { (self.units, self.since) };
+        if not_gone > still_open {
+            self.added_at = now;
+        }
         self.set((units + not_gone - still_open).clamp(-still_open, limits::LEVEL_MAX), since);
     }
 
-    const fn set(&mut self, units: i64, since: Millis) {
-        let (since, included_at) = if units > 0 { (since, self.included_at) } else { (0, 0) };
-        *self = Self { units, since, included_at };
+    fn set(&mut self, units: i64, since: Millis) {
+        *self = if units > 0 {
+            Self { units, since, ..*self }
+        } else {
+            Self { units, ..Self::default() }
+        };
     }
 }
 
@@ -80,11 +89,11 @@ impl Listing {
     }
 
     /// Takes back units that were recorded as sold here, and were sold elsewhere. Units that they explained are missing.
-    /// `arrived` is when their order was recorded, if that is known. Returns the units that a question or a count wrongly includes.
+    /// Their order was `placed`, and `arrived`, at these times if they are known. Returns the units that a question or a count wrongly includes.
     pub fn retract_sale(
         &mut self,
         units: i64,
-        arrived: Option<Millis>,
+        (placed, arrived): (Option<Millis>, Option<Millis>),
         terms: ReadingTerms,
         now: Millis,
     ) -> i64 {
@@ -95,22 +104,17 @@ impl Listing {
             return 0;
         }
         let before = self.range.unseen;
-        // An order that arrived after the last response has no unseen units. Those of others must not open again, or
-        // they would hide a sale.
-        let of_others =
-            if Some(self.known_at()) < arrived { self.range.unseen.units.max(0) } else { 0 };
+        // Units that were unseen before the order arrived are those of others. They must not open again, or they would hide a sale.
+        let of_others = if Some(before.added_at) < arrived { before.units.max(0) } else { 0 };
         let retractable = self.range.unseen.units - of_others;
         // The open and unseen sales that remain. Below zero, units are gone that the order no longer explains.
         let left = retractable + self.range.open.sold - units;
         // It is unknown which sales were this order's. As many as possible stay open, so that a reading may still show them.
         self.range.open.sold = self.range.open.sold.min(left.max(0));
         self.range.since_request.sold = self.range.since_request.sold.min(left.max(0));
-        self.range
-            .unseen
-            .set(of_others + left.max(0) - self.range.open.sold, self.range.unseen.since);
+        self.range.unseen.set(of_others + left.max(0) - self.range.open.sold, before.since);
         // The order may have passed for a hidden part of a surplus.
         self.discrepancy.mark_overlap(Overlap::Inexact, 0);
-        self.discrepancy.earlier_sales = (self.discrepancy.earlier_sales - units).max(0);
         if self.range.shown.is_some() {
             self.discrepancy.unexplained_mut().find(left.min(0), now, terms.timeout_ms);
         }
@@ -118,6 +122,8 @@ impl Listing {
         let retracted = (before.units - self.range.unseen.units.max(0)).max(0);
         self.discrepancy.leeway.offset(-retracted, Millis::MAX);
         let was_included = before.included_at > 0 && arrived <= Some(before.included_at);
-        self.discrepancy.unexplained_mut().explain(if was_included { retracted } else { 0 })
+        let included = if was_included { retracted } else { 0 };
+        self.discrepancy.forget_earlier_sales(units - included, placed.unwrap_or(0));
+        self.discrepancy.unexplained_mut().explain(included)
     }
 }
