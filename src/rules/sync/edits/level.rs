@@ -78,7 +78,16 @@ impl Data {
             self.saleable_less(sku, id.channel(), sources, held) + self.withheld_of_stock(id);
         // The quantity that the ledger and the listing's own edits would have it show.
         let own = self.shown_at_level(id, listing, (free + standing).max(0));
-        let (target, expected) = (own + listing.held(), shown - found.units);
+        let target = own + listing.held();
+        let above = (shown - found.units - target).min(earlier.units);
+        if found.units > 0 && earlier.kept == 0 && (1..2 * above).contains(&earlier.units) {
+            // The earlier surplus has not been set back yet, so this number includes it.
+            found.units += above;
+            if found.note.overlap.max(earlier.overlap) > Overlap::Quiet {
+                found.note.overlap = Overlap::Inexact;
+            }
+        }
+        let expected = shown - found.units;
         found.note.is_capped = own == self.shown_at_level(id, listing, LEVEL_MAX);
         found.note.lowered = (target - expected.max(0)).max(0);
         if expected > target {

@@ -88,11 +88,17 @@ impl Engine {
         let Some(mut found) = found.filter(|_| self.data.is_edited(id, listing)) else { return };
         let earlier = waiting.edits().filter(|found| !is_new(found));
         let earlier = earlier.fold(self.data.settled_edit(id), Edit::then);
+        let units = found.units;
         self.data.relate_to_stock(id, listing, earlier, &mut found);
         found.note.is_kept = self.keeps_surplus(id, listing, earlier.then(&found));
         self.change_listing(id, |listing| {
-            let edits = listing.discrepancy.unexplained_mut().edits_mut();
-            edits.filter(|found| is_new(found)).for_each(|own| own.note = found.note);
+            let waiting = listing.discrepancy.unexplained_mut();
+            for own in waiting.edits_mut().filter(|found| is_new(found)) {
+                (own.units, own.note) = (own.units + found.units - units, found.note);
+            }
+            if found.units != units {
+                waiting.forget_surplus(now - 1);
+            }
         });
         if found.note.is_kept && !found.note.is_reported {
             self.seek_restore(work, id.channel());

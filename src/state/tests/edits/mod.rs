@@ -1041,6 +1041,40 @@ fn the_first_order_of_a_fast_clock_explains_its_reading() {
     shops.assert(9, &[]);
 }
 
+// The second number replaced the first, and only its last 5 units were accepted.
+#[test]
+fn a_surplus_includes_one_that_was_not_set_back_yet() {
+    let mut shops = Shops::of_kind("shopify", Ask, 1, 100);
+    shops.set(0, 120);
+    shops.step(0, "P-0");
+    shops.overwrite(0, 125);
+    shops.rest();
+    assert_eq!(shops.drifts(), [(25, None)]);
+    shops.decide(true);
+    shops.assert(125, &[]);
+}
+
+// The restock replaced the number in question, and its answer lost the delivery.
+#[test]
+fn a_restock_does_not_replace_a_typed_delivery() {
+    let mut shops = Shops::of_kind("shopify", Ask, 1, 12);
+    shops.sell(0, 2);
+    shops.rest();
+    shops.edit(0, 30);
+    let cancelled = shops.restock_first_order();
+    shops.node.apply(Command::PushNow {
+        channel: "a".into(),
+        sku: Some(shops.sku.clone()),
+        release_through: None,
+    });
+    shops.sync();
+    assert_eq!(shops.drifts(), [(20, None)]);
+    shops.decide(true);
+    shops.deliver(0, vec![cancelled]);
+    shops.rest();
+    shops.assert(32, &[]);
+}
+
 // The second push would pass for the first, whose units would be withheld when it lands.
 #[test]
 fn a_later_lost_push_does_not_pass_for_a_lost_difference() {
