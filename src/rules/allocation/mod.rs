@@ -696,10 +696,12 @@ impl Data {
 }
 
 /// The highest quantity to which a listing of shared stock may be raised, if an unanswered push may hide its sales.
-/// An unanswered raise may be repeated: otherwise a lost feed would keep a listing sold out for half an hour.
+/// An unanswered raise may be repeated unless units are missing. A lost feed always may, or it would keep a listing sold out
+/// for half an hour.
 fn room_beside_doubt(channel: &Channel, listing: &Listing, target: i64) -> Option<i64> {
-    let push = listing.range.unanswered()?;
-    let room = (target - listing.doubtful()).max(if push.has_raise { push.max } else { 0 });
+    let raise = listing.range.unanswered().filter(|push| push.has_raise);
+    let repeated = raise.filter(|push| push.has_feed() || listing.missing() == 0);
+    let room = (target - listing.doubtful()).max(repeated.map_or(0, |push| push.max));
     (room < target && !channel.definition.shows_on_hand()).then_some(room)
 }
 

@@ -72,7 +72,7 @@ impl Engine {
     /// Returns true if a shop keeps a surplus until it is answered. One that may be sold units is set back.
     pub(super) fn keeps_surplus(&self, id: &ListingId, listing: &Listing, edit: Edit) -> bool {
         let may_be_sold = edit.overlap != Overlap::Quiet && edit.units < DRIFT_MIN
-            || listing.range.lost_push_units().is_some()
+            || listing.range.has_lost_push()
             || self.resells_shipped(id.channel());
         self.data.edit_mode(id.channel()) == EditMode::Accept
             && edit.units > 0

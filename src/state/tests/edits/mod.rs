@@ -13,7 +13,7 @@ use state::changes::{
 };
 use state::channel::Definition;
 use state::command::reply::PushStep;
-use state::command::{Command, Fact, Settled};
+use state::command::{Command, Fact, Outcome, Settled};
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, SECOND_MS};
 use state::order::OrderTraits;
@@ -974,86 +974,6 @@ fn a_crossed_sale_that_is_cancelled_during_a_reading_is_no_edit() {
     shops.assert(10, &[]);
 }
 
-// The restock would be expected again after its order, and its unit would then be missing.
-#[test]
-fn a_rejected_surplus_may_be_a_restock() {
-    let mut shops = Shops::new(Ask);
-    shops.sell(0, 1);
-    shops.rest();
-    let cancelled = shops.restock_first_order();
-    shops.node.now += 2 * SECOND_MS;
-    shops.set(0, 10);
-    shops.sync();
-    let drift = shops.questions()[0].number;
-    shops.node.apply(Command::Decide { drift, accept: false });
-    shops.deliver(0, vec![cancelled]);
-    shops.rest();
-    shops.assert(10, &[]);
-}
-
-// Among orders, the units of a push can end with different polls.
-#[test]
-fn a_difference_that_lands_within_its_timeout_is_recognised_in_parts() {
-    let (mut shops, revision) = Shops::stalled(Ask, -3);
-    shops.give_up(revision);
-    shops.sell(0, 1);
-    shops.poll(0);
-    shops.sync();
-    shops.set(0, 4);
-    shops.sync();
-    shops.node.now += 11 * SECOND_MS;
-    shops.poll(0);
-    shops.sync();
-    assert_eq!(shops.shown(), [6, 6]);
-    shops.add(-1);
-    shops.assert(6, &[]);
-    shops.add(-1);
-    assert_eq!(shops.shown(), [5, 5]);
-}
-
-// An absolute raise from 0 would overwrite the payment.
-#[test]
-fn a_listing_with_an_unpaid_order_is_raised_by_a_difference() {
-    let mut shops = Shops::with(Ask, 1, 1);
-    shops.change_elsewhere(-1);
-    shops.sync();
-    let lines = vec![UnpaidLine { listing: None, sku: Some(shops.sku.clone()), quantity: 1 }];
-    let order = UnpaidOrder { order: "1".into(), version: shops.node.now, for_ms: DAY_MS, lines };
-    shops.deliver(0, vec![Fact::Held(order)]);
-    shops.sync();
-    shops.receive(5);
-    let step = shops.node.intend("a", &shops.sku);
-    assert!(matches!(step, Some(PushStep::Push { from: 0, is_relative: true, .. })), "{step:?}");
-}
-
-// The order follows a push that could have overwritten it, so only its time tells that the reading has found it.
-#[test]
-fn the_first_order_of_a_fast_clock_explains_its_reading() {
-    let mut shops = Shops::with(Ask, 1, 0);
-    shops.receive(10);
-    shops.sync();
-    let order = shops.stores[0].sell(&shops.sku, 1, shops.node.now + 7 * SECOND_MS);
-    shops.set(0, 9);
-    shops.sync();
-    shops.node.now += 1_400;
-    shops.deliver(0, vec![order]);
-    shops.rest();
-    shops.assert(9, &[]);
-}
-
-// The second number replaced the first, and only its last 5 units were accepted.
-#[test]
-fn a_surplus_includes_one_that_was_not_set_back_yet() {
-    let mut shops = Shops::of_kind("shopify", Ask, 1, 100);
-    shops.set(0, 120);
-    shops.step(0, "P-0");
-    shops.overwrite(0, 125);
-    shops.rest();
-    assert_eq!(shops.drifts(), [(25, None)]);
-    shops.decide(true);
-    shops.assert(125, &[]);
-}
-
 // The restock replaced the number in question, and its answer lost the delivery.
 #[test]
 fn a_restock_does_not_replace_a_typed_delivery() {
@@ -1073,6 +993,182 @@ fn a_restock_does_not_replace_a_typed_delivery() {
     shops.deliver(0, vec![cancelled]);
     shops.rest();
     shops.assert(32, &[]);
+}
+
+// The restock would be expected again after its order, and its unit would then be missing.
+#[test]
+fn a_rejected_surplus_may_be_a_restock() {
+    let mut shops = Shops::new(Ask);
+    shops.sell(0, 1);
+    shops.rest();
+    let cancelled = shops.restock_first_order();
+    shops.node.now += 2 * SECOND_MS;
+    shops.set(0, 10);
+    shops.sync();
+    let drift = shops.questions()[0].number;
+    shops.node.apply(Command::Decide { drift, accept: false });
+    shops.deliver(0, vec![cancelled]);
+    shops.rest();
+    shops.assert(10, &[]);
+}
+
+// A broken unit would go back on sale without a question.
+#[test]
+fn a_smaller_decrease_among_orders_is_no_lost_difference() {
+    let (mut shops, revision) = Shops::stalled(Ask, -3);
+    shops.give_up(revision);
+    shops.sell(0, 1);
+    shops.poll(0);
+    shops.sync();
+    shops.add(-1);
+    assert_eq!((shops.shown(), shops.drifts()), ([5, 5], vec![(-1, None)]));
+}
+
+// A push overwrites a sale, whose order then explains one of the three units. Only that unit may follow.
+#[test]
+fn a_late_difference_is_recognised_beside_an_overwritten_sale() {
+    let (mut shops, revision) = Shops::stalled(Ask, -3);
+    shops.give_up(revision);
+    shops.sell(0, 1);
+    shops.set(0, 4);
+    shops.rest();
+    shops.assert(6, &[]);
+    shops.add(-2);
+    assert_eq!(shops.shown(), [4, 4]);
+}
+
+// A sale passes for the lost push at first. The reading before the next push shows that only one of them happened.
+#[test]
+fn the_reading_of_a_second_lost_push_counts_for_the_first() {
+    let (mut shops, first) = Shops::stalled(Ask, -1);
+    shops.sell(0, 1);
+    shops.poll(0);
+    let epoch = shops.node.epoch("a");
+    shops.node.apply(common::settle("a", (epoch, first), &shops.sku, first, Settled::Observed(9)));
+    shops.change_elsewhere(-2);
+    let step = shops.node.intend("a", &shops.sku);
+    let Some(PushStep::Push { from: 8, quantity: 6, revision, .. }) = step else {
+        panic!("{step:?}")
+    };
+    shops.overwrite(0, 6);
+    let mut report =
+        common::settle("a", (epoch, revision), &shops.sku, revision, Settled::Observed(6));
+    let Command::Settle { outcomes, .. } = &mut report else { panic!("{report:?}") };
+    let result = Settled::Adapted { read: 9, quantity: 6 };
+    outcomes.insert(0, Outcome { result, ..outcomes[0].clone() });
+    shops.node.apply(report);
+    shops.add(-1);
+    shops.assert(6, &[]);
+}
+
+// For half an hour after an unanswered push, every number that it spanned was set back without a question.
+#[test]
+fn only_the_quantity_of_a_lost_push_passes_for_it() {
+    for typed in [10, 20, 33] {
+        let (mut shops, revision) = Shops::stalled(Ask, 24);
+        shops.give_up(revision);
+        (0..4).for_each(|_| shops.rest());
+        shops.edit(0, typed);
+        assert_eq!((shops.shown(), shops.drifts()), ([typed; 2], vec![(typed - 34, None)]));
+    }
+}
+
+// The raise was applied, and two units were sold. That looks like one sale without the raise.
+#[test]
+fn an_unanswered_raise_is_not_repeated_over_sales() {
+    let (mut shops, revision) = Shops::stalled(Ask, 1);
+    shops.overwrite(0, 11);
+    shops.sell(0, 2);
+    shops.give_up(revision);
+    assert_eq!(shops.shown()[0], 9);
+    shops.rest();
+    shops.assert(9, &[]);
+}
+
+// The lost push would leave at most 7, so it must not hide a decrease from 27.
+#[test]
+fn a_lost_push_explains_no_fall_above_its_quantities() {
+    let (mut shops, revision) = Shops::stalled(Ask, -3);
+    shops.give_up(revision);
+    shops.receive(20);
+    shops.sync();
+    shops.add(-2);
+    assert_eq!((shops.shown(), shops.drifts()), ([25, 25], vec![(-2, None)]));
+}
+
+// The last reading of an unanswered push finds a sale, which may as well be that push.
+#[test]
+fn doubtful_units_outlast_their_push() {
+    let (mut shops, revision) = Shops::stalled(Ask, -3);
+    shops.give_up(revision);
+    shops.receive(3);
+    shops.sync();
+    shops.sell(0, 2);
+    shops.node.now += 21 * SECOND_MS;
+    shops.node.apply(Command::Tick);
+    shops.sync();
+    assert_eq!(shops.shown()[0], 8);
+    shops.rest();
+    shops.assert(8, &[]);
+}
+
+// The second number replaced the first, and only its last 5 units were accepted.
+#[test]
+fn a_surplus_includes_one_that_was_not_set_back_yet() {
+    let mut shops = Shops::of_kind("shopify", Ask, 1, 100);
+    shops.set(0, 120);
+    shops.step(0, "P-0");
+    shops.overwrite(0, 125);
+    shops.rest();
+    assert_eq!(shops.drifts(), [(25, None)]);
+    shops.decide(true);
+    shops.assert(125, &[]);
+}
+
+// The order follows a push that could have overwritten it, so only its time tells that the reading has found it.
+#[test]
+fn the_first_order_of_a_fast_clock_explains_its_reading() {
+    let mut shops = Shops::with(Ask, 1, 0);
+    shops.receive(10);
+    shops.sync();
+    let order = shops.stores[0].sell(&shops.sku, 1, shops.node.now + 7 * SECOND_MS);
+    shops.set(0, 9);
+    shops.sync();
+    shops.node.now += 1_400;
+    shops.deliver(0, vec![order]);
+    shops.rest();
+    shops.assert(9, &[]);
+}
+
+// The restock would end a part of the decrease, and its order would then put the same units on sale again.
+#[test]
+fn a_restock_just_after_a_decrease_leaves_it_whole() {
+    let mut shops = Shops::of_kind("shopify", Ask, 1, 12);
+    shops.sell(0, 2);
+    shops.rest();
+    shops.set(0, 6);
+    shops.sync();
+    let cancelled = shops.restock_first_order();
+    shops.set(0, 8);
+    shops.sync();
+    shops.deliver(0, vec![cancelled]);
+    while shops.step(1, "P-0") {}
+    assert_eq!(shops.shown()[1], 8);
+}
+
+// An absolute raise from 0 would overwrite the payment.
+#[test]
+fn a_listing_with_an_unpaid_order_is_raised_by_a_difference() {
+    let mut shops = Shops::with(Ask, 1, 1);
+    shops.change_elsewhere(-1);
+    shops.sync();
+    let lines = vec![UnpaidLine { listing: None, sku: Some(shops.sku.clone()), quantity: 1 }];
+    let order = UnpaidOrder { order: "1".into(), version: shops.node.now, for_ms: DAY_MS, lines };
+    shops.deliver(0, vec![Fact::Held(order)]);
+    shops.sync();
+    shops.receive(5);
+    let step = shops.node.intend("a", &shops.sku);
+    assert!(matches!(step, Some(PushStep::Push { from: 0, is_relative: true, .. })), "{step:?}");
 }
 
 // The second push would pass for the first, whose units would be withheld when it lands.

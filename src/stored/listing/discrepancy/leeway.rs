@@ -151,7 +151,8 @@ impl Listing {
         let quantities = self.explained_quantity().zip(before.explained_quantity());
         let absorbed = quantities.map_or(0, |(new, old)| new - old - pushed.unwrap_or(0));
         let is_absolute = before.push.in_flight().is_some_and(|push| !push.is_relative);
-        self.follow_lost_difference(absorbed, is_absolute && pushed.is_none());
+        // After a newer unanswered push, the units count for that one.
+        self.follow_lost_difference(if is_absolute && pushed.is_none() { 0 } else { absorbed });
         let lost = match (before.push.in_flight(), pushed) {
             (Some(push), None) => Some(push.quantity - push.from),
             _ => None,

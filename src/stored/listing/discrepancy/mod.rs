@@ -27,8 +27,8 @@ use core::mem::take;
 
 use crate::listing::discrepancy::evidence::Evidence;
 use crate::listing::{
-    CountNote, Counted, Listing, ListingLeeway, ListingRecord, Overwrite, ReadingTerms, SoldCount,
-    UNKNOWN_UNITS_MAX, Unexplained, Written,
+    CountNote, Counted, Listing, ListingLeeway, ListingRecord, OpenUnits, Overwrite, ReadingTerms,
+    SoldCount, UNKNOWN_UNITS_MAX, Unexplained, Written,
 };
 use crate::{Millis, limits};
 
@@ -144,9 +144,8 @@ impl Listing {
         }
         // A lost push may have set just this quantity, long after it was given up.
         let may_be_late = self.range.late.is_some_and(|late| {
-            let (min, max) =
-                (late.min - self.range.open().sold, late.max + self.range.open().restocked);
-            (min..=max).contains(&quantity)
+            let OpenUnits { sold, restocked } = self.range.open();
+            [late.min, late.max].iter().any(|sent| (-sold..=restocked).contains(&(quantity - sent)))
         });
         if may_be_late {
             self.discrepancy.unexplained.find_late(found, now, terms.timeout_ms);
@@ -161,7 +160,7 @@ impl Listing {
             // A few units are more likely a restock whose order is on its way, than the correction of an older edit.
             let is_restock =
                 terms.is_shop() && !self.discrepancy.uncounted && found < limits::DRIFT_MIN;
-            let since = if is_restock { now.saturating_sub(limits::CLOCK_AHEAD_MS) } else { 0 };
+            let since = if is_restock { now } else { 0 };
             self.discrepancy.unexplained.find_beside(since, found, now, terms.timeout_ms);
             if is_written {
                 self.discrepancy.unexplained.blame_writer();

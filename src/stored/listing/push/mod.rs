@@ -241,7 +241,10 @@ impl Listing {
         terms: ReadingTerms,
         stamp: Stamp,
     ) {
+        let before = self.explained_quantity();
         self.observe_before_write(adapted.from, intent, terms, stamp);
+        let absorbed = self.explained_quantity().zip(before).map_or(0, |(new, old)| new - old);
+        self.follow_lost_difference(absorbed);
         self.push.phase = PushPhase::InFlight(adapted);
     }
 

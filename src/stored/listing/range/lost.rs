@@ -36,6 +36,9 @@ pub struct Unanswered {
     /// True if a raise that no reading has shown is among the pushes.
     #[serde(with = "formats::since_6")]
     pub has_raise: bool,
+    /// The lowest and the highest quantity that was sent. `None` before format 6.
+    #[serde(with = "formats::since_6")]
+    pub sent: Option<(i64, i64)>,
 }
 
 impl Unanswered {
@@ -51,7 +54,7 @@ impl Unanswered {
     }
 }
 
-/// Quantities of pushes whose outcome never became known.
+/// Quantities of the last pushes whose outcome never became known. Only these two count: a number between them is an edit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LatePushRange {
     /// The lowest quantity. Never above `max`.
@@ -75,7 +78,9 @@ impl ExpectedRange {
         let min_set = lost.quantity - self.open.restocked.min(lost.quantity.max(0));
         let new = Unanswered { min: min_set, ..Unanswered::default() };
         let before = self.unanswered.unwrap_or(new);
+        let (sent_min, sent_max) = before.sent.unwrap_or((lost.quantity, lost.quantity));
         self.unanswered = Some(Unanswered {
+            sent: Some((sent_min.min(lost.quantity), sent_max.max(lost.quantity))),
             min: min_set.min(lost.from).min(before.min),
             max: lost.quantity.max(lost.from).max(before.max),
             until: before.until.max(now + keep),
@@ -96,11 +101,8 @@ impl ExpectedRange {
     pub(super) fn end_unanswered(&mut self, now: Millis) {
         self.late.take_if(|late| late.until <= now);
         let Some(push) = self.unanswered.take_if(|push| push.is_requested) else { return };
-        self.late = Some(LatePushRange {
-            min: self.late.map_or(push.min, |late| late.min.min(push.min)),
-            max: self.late.map_or(push.max, |late| late.max.max(push.max)),
-            until: now + limits::LATE_SETTING_KEEP_MS,
-        });
+        let (min, max) = push.sent.unwrap_or((push.min, push.max));
+        self.late = Some(LatePushRange { min, max, until: now + limits::LATE_SETTING_KEEP_MS });
     }
 
     /// Preserves the timeout of a lost feed, so that the end of another feed cannot shorten it.
@@ -120,12 +122,10 @@ impl ExpectedRange {
         }
     }
 
-    /// The most units by which a lost push may still change the quantity; `None` without such a push.
+    /// Returns true if a lost push may still change the quantity.
     #[must_use]
-    pub fn lost_push_units(&self) -> Option<i64> {
-        self.unanswered
-            .map(|push| push.max - push.min)
-            .max(self.late.map(|push| push.max - push.min))
+    pub const fn has_lost_push(&self) -> bool {
+        self.unanswered.is_some() || self.late.is_some()
     }
 }
 

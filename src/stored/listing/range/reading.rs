@@ -97,6 +97,9 @@ impl Listing {
             self.range.confirm_restock(rest);
         }
         self.range.is_crossed |= is_crossed && rest != 0;
+        if let Some(lost) = self.range.lost_difference.as_mut().filter(|_| is_crossed) {
+            lost.crossed += (rest - units).max(0);
+        }
         rest -= self.reopen_purchases(rest, now);
         self.move_test(rest);
         if rest != units {
@@ -126,9 +129,6 @@ impl Listing {
         let at = at.filter(|at| *at <= now + CLOCK_AHEAD_MS);
         let is_crossed = at.unwrap_or(now) <= self.push.overwrites_until + CLOCK_AHEAD_MS;
         self.range.busy_at = now;
-        if let Some(lost) = &mut self.range.lost_difference {
-            lost.has_orders = true;
-        }
         self.note_order(units, at.unwrap_or(0), is_crossed);
         let margin = if is_crossed { 0 } else { CLOCK_AHEAD_MS };
         (at.map_or(0, |at| at.saturating_sub(margin)), is_crossed)
@@ -147,10 +147,9 @@ impl Listing {
         if explained > 0
             && let Some(shown) = self.expected()
         {
-            let until = now + limits::LATE_SETTING_KEEP_MS;
-            let late =
-                self.range.late.get_or_insert(LatePushRange { min: shown, max: shown, until });
-            (late.min, late.max) = (late.min.min(shown) - explained, late.max.max(shown));
+            let (min, until) = (shown - explained, now + limits::LATE_SETTING_KEEP_MS);
+            let late = self.range.late.get_or_insert(LatePushRange { min, max: min, until });
+            (late.min, late.max) = (min, late.max.max(min));
             self.range.must_read = true;
         }
         explained
@@ -215,8 +214,15 @@ impl Listing {
             ..Unanswered::default()
         });
         let top = if push.is_read { shown } else { shown.max(push.max) };
-        // The push counted on the open restocks, which the channel may never have made.
-        let bottom = if terms.is_shop() { push.min.min(shown) } else { push.min };
+        let bottom = if !terms.is_shop() {
+            push.min
+        } else if quantity > push.max + self.range.open.restocked {
+            // A later push has raised the listing, and the lost one would have left less.
+            top
+        } else {
+            // The push counted on the open restocks, which the channel may never have made.
+            push.min.min(shown)
+        };
         // A fall of up to `lost` units may come from the lost push or from sales, so no order has to explain it.
         let lost = (top - bottom).max(0);
         self.discrepancy.unexplained_mut().add_uncertain(lost.min(top - quantity), now);

@@ -4,7 +4,7 @@
 //! missing like any others, because they may be sold. If no order explains them, they are the lost push and no edit.
 //!
 //! The expected range is not widened, because that would hide edits and sales of every smaller size. Fewer units count as the
-//! push only if they are found within twice its timeout, and the listing has had an order since.
+//! push only if orders that a push may have overwritten can have explained the rest.
 //!
 //! Without this, the late update of `edits::a_difference_that_lands_late_needs_no_person` becomes a question.
 
@@ -23,15 +23,15 @@ pub struct LostDifference {
     /// A sale that passed for the push is absorbed with the other sign after its order.
     outstanding: i64,
     lost_at: Millis,
-    /// True if an order of the listing has arrived since.
+    /// The missing units that crossed orders have explained since. If these were overwritten, the units were those of the push.
     #[serde(with = "formats::since_6")]
-    pub(super) has_orders: bool,
+    pub(super) crossed: i64,
 }
 
 impl LostDifference {
     pub(super) const fn new(push: InFlight, lost_at: Millis) -> Self {
         let units = push.quantity - push.from;
-        Self { units, outstanding: units, lost_at, has_orders: false }
+        Self { units, outstanding: units, lost_at, crossed: 0 }
     }
 
     pub(super) fn absorb(&mut self, units: i64) {
@@ -43,49 +43,39 @@ impl LostDifference {
         let units = ended.drifting();
         let outstanding = self.outstanding.clamp(self.units.min(0), self.units.max(0));
         // A negative quantity reads as 0.
-        let is_cut_off = last.note.shown == Some(0) && (outstanding..0).contains(&units);
+        let is_cut_off = last.note.shown == Some(0);
+        // Orders are crossed only while the push is unanswered, and until the reading that follows.
+        let is_crossed =
+            last.since < self.lost_at + 2 * SETTING_KEEP_MS && units <= outstanding + self.crossed;
+        let is_part = (outstanding..0).contains(&units) && (is_cut_off || is_crossed);
         outstanding != 0
             && (self.lost_at..self.lost_at + LATE_SETTING_KEEP_MS).contains(&last.since)
-            && (units == outstanding || units == self.units || is_cut_off)
-    }
-
-    /// Returns true if the `ended` units may be a part of a lowering that landed within its timeout, or before the reading
-    /// that follows it. Orders can split such units over two polls, and an overwritten sale hides some.
-    fn includes(self, ended: &Unexplained) -> bool {
-        let timely = self.lost_at..self.lost_at + 2 * SETTING_KEEP_MS;
-        self.has_orders
-            && (self.outstanding.max(self.units)..0).contains(&ended.drifting())
-            && ended.found().iter().all(|found| timely.contains(&found.since))
+            && (units == outstanding || units == self.units || is_part)
     }
 }
 
 impl Listing {
     /// Counts the units that a reading absorbed towards the lost difference, or forgets one that can explain nothing more.
-    /// `later` is true if the reading follows a newer unanswered push. The units then count for that push instead.
-    pub(crate) fn follow_lost_difference(&mut self, absorbed: i64, later: bool) {
+    pub(crate) fn follow_lost_difference(&mut self, absorbed: i64) {
         let Some(lost) = &mut self.range.lost_difference else { return };
-        if !later {
-            lost.absorb(absorbed);
-        }
-        if self.range.lost_push_units().is_none()
-            && self.discrepancy.unexplained().edits().next().is_none()
-        {
+        lost.absorb(absorbed);
+        if !self.range.has_lost_push() && self.discrepancy.unexplained().edits().next().is_none() {
             self.range.lost_difference = None;
         }
     }
 
-    /// Drops the `ended` differences if a lost relative push caused them. A push explains units only once.
+    /// Drops the `ended` differences if a lost relative push caused them. A push explains each of its units only once.
     pub fn explain_by_lost_difference(&mut self, ended: &mut Unexplained) {
-        let Some(lost) = &mut self.range.lost_difference else { return };
-        if lost.explains(ended) {
-            self.range.lost_difference = None;
-        } else if lost.includes(ended) {
-            lost.units -= ended.drifting();
-            lost.absorb(ended.drifting());
-        } else {
+        let Some(mut lost) = self.range.lost_difference.take_if(|lost| lost.explains(ended)) else {
             return;
-        }
+        };
+        let units = core::mem::take(ended).drifting();
         self.discrepancy.clear_overwrite();
-        *ended = Unexplained::default();
+        if lost.crossed > 0 {
+            // The orders may have moved its other units to a later reading.
+            lost.units -= units;
+            lost.absorb(units);
+            self.range.lost_difference = Some(lost);
+        }
     }
 }
