@@ -695,9 +695,9 @@ impl Data {
     }
 }
 
-/// The highest quantity to which a listing of shared stock may be raised, if an unanswered push may hide its sales.
-/// An unanswered raise may be repeated unless units are missing. A lost feed always may, or it would keep a listing sold out
-/// for half an hour.
+/// The highest quantity to which a listing of shared stock may be raised, if it has doubtful units.
+/// An unanswered raise may be repeated unless units are missing. A raise by feed may always be repeated, or a lost feed would
+/// keep a listing sold out for half an hour.
 fn room_beside_doubt(channel: &Channel, listing: &Listing, target: i64) -> Option<i64> {
     let raise = listing.range.unanswered().filter(|push| push.has_raise);
     let repeated = raise.filter(|push| push.has_feed() || listing.missing() == 0);

@@ -423,7 +423,7 @@ impl Engine {
             let Some((channel, listing)) = existing else { continue };
             let (terms, now) = (self.reading_terms(channel, &listing), self.data.now);
             let included = self.change_listing(id, |listing| {
-                let included = listing.retract_sale(*units, (at, arrived), terms, now);
+                let included = listing.retract_sale(*units, at, arrived, terms, now);
                 listing.range.recheck_hidden_drafts();
                 included
             });

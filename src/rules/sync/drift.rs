@@ -9,7 +9,7 @@ use crate::Millis;
 use crate::allocation::sums::spread;
 use crate::command::WriteOrigin;
 use crate::limits::DRIFT_MIN;
-use crate::listing::{Listing, ListingId, ListingKey, UNKNOWN_UNITS_MAX};
+use crate::listing::{Listing, ListingId, ListingKey};
 use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 
@@ -89,18 +89,9 @@ impl Data {
         let listing = self.listing_at(id).filter(|listing| self.is_edited(id, listing));
         let Some(listing) = listing else { return settled };
         let waiting = listing.discrepancy.unexplained().edits();
-        waiting.filter(|found| found.units > 0 && !listing.may_excuse(found)).fold(
-            settled,
-            |edit, found| {
-                // A few units are probably a restock, so they replace a larger number only after their wait.
-                let is_restock = found.units <= UNKNOWN_UNITS_MAX && !found.note.is_reported;
-                if is_restock && edit.kept == 0 && edit.units > found.units {
-                    edit
-                } else {
-                    edit.then(found)
-                }
-            },
-        )
+        waiting
+            .filter(|found| found.units > 0 && !listing.may_excuse(found))
+            .fold(settled, Edit::then)
     }
 
     /// Returns true if a listing's differences are edits: its shop gets the quantities of a counted SKU.

@@ -126,8 +126,8 @@ impl Engine {
     /// Returns true if a push can be sent as a difference, which overwrites no sale.
     ///
     /// A lost difference may be added on top of a later push. So pushes are absolute while a lost one may still land, and so
-    /// are raises of split stock, which must never show too much. An unpaid order is the greater risk: it can be paid at any
-    /// moment, even at 0.
+    /// are raises of split stock, which must never show too much. The exception is a listing with an unpaid order. That can be
+    /// paid even at 0, and an absolute raise would overwrite the payment.
     fn may_be_relative(&self, id: &ListingId, listing: &Listing, from: i64, quantity: i64) -> bool {
         let has_no_debt = listing.push.confirmed().is_some() && !listing.push.must_push();
         let awaits_payment = listing.range.unpaid() > 0 && has_no_debt;

@@ -23,7 +23,7 @@ impl ClockLead {
     pub fn after(self, at: Millis, received: Millis) -> Option<Self> {
         let sent = received.saturating_sub(TRAVEL_MIN_MS);
         let early = at.checked_sub(sent).filter(|by| (1..=CLOCKS_APART_MS).contains(by))?;
-        // Not even the quickest event may have been that quick, least of all the first from a clock that is far ahead.
+        // Not even the quickest event may have been that quick. A clock that is far ahead gets a larger margin.
         let lead = early + early.clamp(TRAVEL_MIN_MS, 2 * TRAVEL_MIN_MS);
         (lead > self.lead || received >= self.until)
             .then_some(Self { lead, until: received.saturating_add(HOUR_MS) })

@@ -3,6 +3,7 @@
 //! Safety stock stays on top of the typed number: with a safety stock of 2, typing 20 for a
 //! sold-out product adds 22 units. A typed 0 leaves nothing for sale in any shop.
 
+use crate::Millis;
 use crate::allocation::Exposures;
 use crate::limits::LEVEL_MAX;
 use crate::listing::{Difference, Listing, ListingId, Overlap};
@@ -60,12 +61,14 @@ impl Data {
         if quantity <= 0 { Some(0) } else { Some(level_showing(quantity, shown)? - after) }
     }
 
-    /// Notes how the number of a new difference relates to the stock. `earlier` has the listing's edits before it.
+    /// Notes how the number of a new difference relates to the stock. `earlier` has the listing's edits before it,
+    /// and `pushed_at` is the time of the last push before its reading.
     pub(super) fn relate_to_stock(
         &self,
         id: &ListingId,
         listing: &Listing,
         earlier: Edit,
+        pushed_at: Option<Millis>,
         found: &mut Difference,
     ) {
         let (sku, sources) = (id.sku.as_str(), self.sources_at(id, listing));
@@ -80,7 +83,8 @@ impl Data {
         let own = self.shown_at_level(id, listing, (free + standing).max(0));
         let target = own + listing.held();
         let above = (shown - found.units - target).min(earlier.units);
-        if found.units > 0 && earlier.kept == 0 && (1..2 * above).contains(&earlier.units) {
+        let is_standing = pushed_at <= earlier.found_at && (1..2 * above).contains(&earlier.units);
+        if found.units > 0 && earlier.kept == 0 && is_standing {
             // The earlier surplus has not been set back yet, so this number includes it.
             found.units += above;
             if found.note.overlap.max(earlier.overlap) > Overlap::Quiet {

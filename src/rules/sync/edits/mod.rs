@@ -88,8 +88,8 @@ impl Engine {
         let Some(mut found) = found.filter(|_| self.data.is_edited(id, listing)) else { return };
         let earlier = waiting.edits().filter(|found| !is_new(found));
         let earlier = earlier.fold(self.data.settled_edit(id), Edit::then);
-        let units = found.units;
-        self.data.relate_to_stock(id, listing, earlier, &mut found);
+        let (units, pushed_at) = (found.units, before.push.confirmed().map(|(_, at)| at));
+        self.data.relate_to_stock(id, listing, earlier, pushed_at, &mut found);
         found.note.is_kept = self.keeps_surplus(id, listing, earlier.then(&found));
         self.change_listing(id, |listing| {
             let waiting = listing.discrepancy.unexplained_mut();

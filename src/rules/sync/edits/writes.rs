@@ -92,7 +92,7 @@ impl Engine {
         mut found: Difference,
     ) -> bool {
         let (now, new) = (work.stamp.now, found.note.shown.unwrap_or(0));
-        self.data.relate_to_stock(id, listing, Edit::default(), &mut found);
+        self.data.relate_to_stock(id, listing, Edit::default(), None, &mut found);
         let edit = Edit::default().then(&found);
         // Its units are exact. Reports overtake each other, so its number may be outdated unless another shop has it too.
         let is_outdated = edit.adjustment(0) == 0 && !self.data.is_counted_elsewhere(id, new);

@@ -974,27 +974,6 @@ fn a_crossed_sale_that_is_cancelled_during_a_reading_is_no_edit() {
     shops.assert(10, &[]);
 }
 
-// The restock replaced the number in question, and its answer lost the delivery.
-#[test]
-fn a_restock_does_not_replace_a_typed_delivery() {
-    let mut shops = Shops::of_kind("shopify", Ask, 1, 12);
-    shops.sell(0, 2);
-    shops.rest();
-    shops.edit(0, 30);
-    let cancelled = shops.restock_first_order();
-    shops.node.apply(Command::PushNow {
-        channel: "a".into(),
-        sku: Some(shops.sku.clone()),
-        release_through: None,
-    });
-    shops.sync();
-    assert_eq!(shops.drifts(), [(20, None)]);
-    shops.decide(true);
-    shops.deliver(0, vec![cancelled]);
-    shops.rest();
-    shops.assert(32, &[]);
-}
-
 // The restock would be expected again after its order, and its unit would then be missing.
 #[test]
 fn a_rejected_surplus_may_be_a_restock() {
@@ -1088,12 +1067,14 @@ fn an_unanswered_raise_is_not_repeated_over_sales() {
 // The lost push would leave at most 7, so it must not hide a decrease from 27.
 #[test]
 fn a_lost_push_explains_no_fall_above_its_quantities() {
-    let (mut shops, revision) = Shops::stalled(Ask, -3);
-    shops.give_up(revision);
-    shops.receive(20);
-    shops.sync();
-    shops.add(-2);
-    assert_eq!((shops.shown(), shops.drifts()), ([25, 25], vec![(-2, None)]));
+    for typed in [25, 9] {
+        let (mut shops, revision) = Shops::stalled(Ask, -3);
+        shops.give_up(revision);
+        shops.receive(20);
+        shops.sync();
+        shops.edit(0, typed);
+        assert_eq!((shops.shown(), shops.drifts()), ([typed; 2], vec![(typed - 27, None)]));
+    }
 }
 
 // The last reading of an unanswered push finds a sale, which may as well be that push.
@@ -1123,6 +1104,17 @@ fn a_surplus_includes_one_that_was_not_set_back_yet() {
     assert_eq!(shops.drifts(), [(25, None)]);
     shops.decide(true);
     shops.assert(125, &[]);
+}
+
+// The lowering that is due must not pass for the old surplus.
+#[test]
+fn a_surplus_excludes_one_that_was_set_back() {
+    let mut shops = Shops::of_kind("shopify", Ask, 1, 10);
+    shops.edit(0, 13);
+    shops.change_elsewhere(-2);
+    shops.set(0, 18);
+    shops.rest();
+    assert_eq!(shops.drifts(), [(8, None)]);
 }
 
 // The order follows a push that could have overwritten it, so only its time tells that the reading has found it.

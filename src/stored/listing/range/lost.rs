@@ -54,7 +54,7 @@ impl Unanswered {
     }
 }
 
-/// Quantities of the last pushes whose outcome never became known. Only these two count: a number between them is an edit.
+/// Two quantities that the last lost pushes may still leave. A number between them is an edit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LatePushRange {
     /// The lowest quantity. Never above `max`.

@@ -214,11 +214,12 @@ impl Listing {
             ..Unanswered::default()
         });
         let top = if push.is_read { shown } else { shown.max(push.max) };
+        let sent_max = push.sent.map_or(push.max, |(_, max)| max);
         let bottom = if !terms.is_shop() {
             push.min
-        } else if quantity > push.max + self.range.open.restocked {
-            // A later push has raised the listing, and the lost one would have left less.
-            top
+        } else if quantity > sent_max + self.range.open.restocked {
+            // The lost push would have left less.
+            shown
         } else {
             // The push counted on the open restocks, which the channel may never have made.
             push.min.min(shown)

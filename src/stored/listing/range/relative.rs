@@ -4,7 +4,7 @@
 //! missing like any others, because they may be sold. If no order explains them, they are the lost push and no edit.
 //!
 //! The expected range is not widened, because that would hide edits and sales of every smaller size. Fewer units count as the
-//! push only if orders that a push may have overwritten can have explained the rest.
+//! push only at 0, or if possibly overwritten orders can have explained the rest.
 //!
 //! Without this, the late update of `edits::a_difference_that_lands_late_needs_no_person` becomes a question.
 
@@ -23,7 +23,7 @@ pub struct LostDifference {
     /// A sale that passed for the push is absorbed with the other sign after its order.
     outstanding: i64,
     lost_at: Millis,
-    /// The missing units that crossed orders have explained since. If these were overwritten, the units were those of the push.
+    /// Missing units that crossed orders have explained since. The push may have taken them instead.
     #[serde(with = "formats::since_6")]
     pub(super) crossed: i64,
 }

@@ -89,11 +89,12 @@ impl Listing {
     }
 
     /// Takes back units that were recorded as sold here, and were sold elsewhere. Units that they explained are missing.
-    /// Their order was `placed`, and `arrived`, at these times if they are known. Returns the units that a question or a count wrongly includes.
+    /// `placed` and `arrived` are the order's times, if known. Returns the units that a question or a count wrongly includes.
     pub fn retract_sale(
         &mut self,
         units: i64,
-        (placed, arrived): (Option<Millis>, Option<Millis>),
+        placed: Option<Millis>,
+        arrived: Option<Millis>,
         terms: ReadingTerms,
         now: Millis,
     ) -> i64 {
