@@ -160,7 +160,7 @@ fn run(workspace: &Path, program: &Path, test: Test, bug: Option<usize>) -> (boo
     command.env("PROPTEST_MAX_SHRINK_ITERS", "0").env("RUST_TEST_THREADS", "1");
     match bug {
         Some(number) => command.env("STOCKRAFT_PLANTED_BUG", number.to_string()),
-        None => command.env("PROPTEST_CASES", "20").env("OVERSELL_SEEDS", "100"),
+        None => command.env("PROPTEST_CASES", "20"),
     };
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     let mut said = String::new();
