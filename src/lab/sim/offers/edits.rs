@@ -198,17 +198,13 @@ fn answer(world: &mut World) {
         let Some(open) = world.log.head.state.data().drifts.by_listing.get(&listing) else {
             continue;
         };
-        let (number, units) = (open.number, open.units);
+        let number = open.number;
         let (now, fronts) = (world.now, world.fronts());
         let truth = fronts.shop(shop).edited.get(&offer).copied();
         if truth == Some(EditTruth::Mistake) {
             fronts.rejected(now, shop, &offer);
         }
         let accept = truth == Some(EditTruth::Unrecorded);
-        if accept && (1..DELIVERED_MIN / 2).contains(&units) {
-            // The merchant has not typed this number. It is a restock, and its order brings the typed one back.
-            continue;
-        }
         world.commit(now, codec::encode(&Command::Decide { drift: number, accept }));
     }
 }
