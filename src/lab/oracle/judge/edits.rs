@@ -50,7 +50,7 @@ impl Judge {
         }
     }
 
-    /// Keeps the uncertain offers of a channel so `until` a time, because no reading is possible during its outage.
+    /// Sets the time until which a channel's unanswered pushes can hide an edit. No reading resolves them during an outage.
     pub(super) fn prolong_uncertainty(&mut self, at: Millis, channel: &str, until: Millis) {
         for offer in self.stocks.values_mut().filter_map(|stock| stock.offers.get_mut(channel)) {
             if offer.uncertain_until == Millis::MAX || at < offer.unanswered_until() {

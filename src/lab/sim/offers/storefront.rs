@@ -515,7 +515,8 @@ impl Storefronts {
         result
     }
 
-    /// Returns true if an offer shows all units that can truly be sold, and not by chance. In `split`, no offer has to.
+    /// Returns true if an offer shows all units that can truly be sold, and was pushed since the last sale elsewhere.
+    /// In `split`, it is always true.
     pub(super) fn shows_stock(&mut self, shop: usize, offer: &str) -> bool {
         let stock = self.judges.available(&JudgedItem::new(offer, LOCATION));
         let Storefront { book, outdated, .. } = self.shop(shop);

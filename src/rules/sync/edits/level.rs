@@ -82,6 +82,7 @@ impl Data {
         // The quantity that the ledger and the listing's own edits would have it show.
         let own = self.shown_at_level(id, listing, (free + standing).max(0));
         let target = own + listing.held();
+        // Sales blur the comparison, so an earlier surplus counts as still shown if more than half of it is.
         let above = (shown - found.units - target).min(earlier.units);
         let is_standing = pushed_at <= earlier.found_at && (1..2 * above).contains(&earlier.units);
         if found.units > 0 && earlier.kept == 0 && is_standing {

@@ -3,8 +3,8 @@
 //! Example: a push of -3 from 6 is lost, and the next push sets 3. The channel then adds the -3, and shows 0. These units are
 //! missing like any others, because they may be sold. If no order explains them, they are the lost push and no edit.
 //!
-//! The expected range is not widened, because that would hide edits and sales of every smaller size. Fewer units count as the
-//! push only at 0, or if possibly overwritten orders can have explained the rest.
+//! The expected range is not widened, because that would hide edits and sales of every smaller size. A smaller decrease counts as
+//! the push only if the listing shows 0, or if overwritten sales may account for the rest.
 //!
 //! Without this, the late update of `edits::a_difference_that_lands_late_needs_no_person` becomes a question.
 
