@@ -7,12 +7,13 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::drift::{Answered, Edit, ShopDecision};
-use crate::Reply;
 use crate::changes::later_than;
 use crate::ledger::{MovementKind, MovementRejection, Occurrence};
+use crate::limits::CLOCK_AHEAD_MS;
 use crate::listing::{Counted, ListingId, Overlap};
 use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
+use crate::{Millis, Reply};
 
 /// The answer to a question.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -91,9 +92,9 @@ impl Engine {
     ) -> Result<(), String> {
         let settled = self.data.settled_edit(id);
         // A newer surplus has a wait of its own.
-        let edit = match answer {
-            Answer::ByChannel => settled,
-            _ => self.data.asked_edit(id, settled),
+        let (previous, edit) = match answer {
+            Answer::ByChannel => (Edit::default(), settled),
+            _ => self.data.last_edits(id, settled),
         };
         let found_at = edit.found_at.unwrap_or(work.stamp.now);
         let is_edited =
@@ -122,7 +123,35 @@ impl Engine {
             }
             self.put_edit(work, &other, left);
         }
+        if previous.units > 0
+            && previous.kept == 0
+            && let Some(answered) = self.data.drifts_mut().answered.get_mut(id)
+        {
+            answered.replaced = previous;
+        }
         Ok(())
+    }
+
+    /// Asks about a replaced surplus again, if a restock of `units` at the time `at` explains the number that was answered instead.
+    pub(super) fn reopen_replaced(
+        &mut self,
+        work: &mut Work,
+        id: &ListingId,
+        units: i64,
+        at: Millis,
+    ) {
+        let is_restock = |old: &Answered| {
+            old.replaced.units > 0
+                && old.edit.units <= units
+                && old.edit.found_at.is_some_and(|found_at| at <= found_at + CLOCK_AHEAD_MS)
+        };
+        let answered = self.data.drifts_mut().answered.get_mut(id).filter(|old| is_restock(old));
+        let Some(edit) = answered.map(|old| core::mem::take(&mut old.replaced)) else { return };
+        if self.data.settled_edit(id).units == 0
+            && !self.data.is_counted_since(id, edit.found_at, None)
+        {
+            self.put_edit(work, id, edit);
+        }
     }
 
     /// Returns the missing units of an edit to sale, because its channel overwrites edits. A person may still accept it.
@@ -259,7 +288,8 @@ impl Engine {
     ) {
         // A surplus was set back, and must not return to sale by an undo.
         let (edit, now) = (Edit { kept: edit.kept.min(0), ..edit }, self.data.now);
-        self.data.drifts_mut().keep_answered(id, Answered { change, edit, adjustment }, now);
+        let answered = Answered { change, edit, adjustment, replaced: Edit::default() };
+        self.data.drifts_mut().keep_answered(id, answered, now);
     }
 
     /// Keeps released units as an answered question, so that an undo takes them off sale again.

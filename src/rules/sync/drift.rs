@@ -86,12 +86,18 @@ impl Data {
 
     /// The edit that a person is asked about: the settled one, followed by a surplus that still waits for orders.
     pub(super) fn asked_edit(&self, id: &ListingId, settled: Edit) -> Edit {
+        self.last_edits(id, settled).1
+    }
+
+    /// The edit before the newest waiting surplus, if there is one, and the [asked](Self::asked_edit) edit.
+    pub(super) fn last_edits(&self, id: &ListingId, settled: Edit) -> (Edit, Edit) {
+        let first = (Edit::default(), settled);
         let listing = self.listing_at(id).filter(|listing| self.is_edited(id, listing));
-        let Some(listing) = listing else { return settled };
+        let Some(listing) = listing else { return first };
         let waiting = listing.discrepancy.unexplained().edits();
         waiting
             .filter(|found| found.units > 0 && !listing.may_excuse(found))
-            .fold(settled, Edit::then)
+            .fold(first, |(_, edit), found| (edit, edit.then(found)))
     }
 
     /// Returns true if a listing's differences are edits: its shop gets the quantities of a counted SKU.

@@ -25,6 +25,8 @@ pub(crate) enum DeferredEdit {
     Explained(ListingId, i64),
     /// The last count of a listing already had these restocked units.
     Restocked(ListingId, i64),
+    /// A restock of these units, at this time, may be the number that was last answered.
+    Answered(ListingId, i64, Millis),
 }
 
 impl Data {
@@ -145,6 +147,9 @@ impl Engine {
         at: Option<Millis>,
     ) {
         let Some(channel) = self.data.channels.get(id.channel()) else { return };
+        if let Some(at) = at.filter(|_| units > 0 && self.data.drifts.answered.get(id).is_some()) {
+            self.deferred_edits.push(DeferredEdit::Answered(id.clone(), units, at));
+        }
         let is_shop = !channel.definition.shows_on_hand();
         // That is well within the wait for orders, so a sale after the wait is not older than the reading.
         let apart = late_by(channel).map_or(CLOCKS_APART_MS, |wait| wait / 2);
@@ -282,6 +287,7 @@ impl Engine {
             match deferred {
                 DeferredEdit::Surplus(id) => self.put_edit(work, &id, self.data.settled_edit(&id)),
                 DeferredEdit::Restocked(id, units) => self.correct_count(work, &id, -units),
+                DeferredEdit::Answered(id, units, at) => self.reopen_replaced(work, &id, units, at),
                 DeferredEdit::Explained(id, units) => {
                     let mut edit = self.data.settled_edit(&id);
                     edit.explain(units);

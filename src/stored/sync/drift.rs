@@ -182,6 +182,8 @@ pub struct Answered {
     pub edit: Edit,
     /// The units by which accepting it has changed the stock.
     pub adjustment: i64,
+    /// The surplus that its number had replaced. It is asked about again if that number turns out to be a restock.
+    pub replaced: Edit,
 }
 
 /// The open questions.

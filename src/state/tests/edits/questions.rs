@@ -447,3 +447,48 @@ fn an_early_poll_of_a_marketplace_proves_no_other_program() {
     shops.rest();
     shops.each(|shops| assert_eq!(shops.shown(), [0; 2]));
 }
+
+// The restock looks like a newer number until its order arrives. An answer in that time lost the typed delivery.
+#[test]
+fn a_question_returns_if_a_restock_has_replaced_it() {
+    for (is_settled, accept) in [(true, true), (true, false), (false, true), (false, false)] {
+        let mut shops = Shops::of_kind("shopify", Ask, 1, 12);
+        shops.sell(0, 2);
+        shops.rest();
+        shops.set(0, 29);
+        if is_settled {
+            shops.rest()
+        } else {
+            shops.sync()
+        }
+        let cancelled = shops.restock_first_order();
+        shops.set(0, 12);
+        shops.sync();
+        assert_eq!(shops.drifts(), [(2, None)]);
+        shops.answer(0, accept);
+        shops.deliver(0, vec![cancelled]);
+        shops.rest();
+        shops.assert(12, &[(19, None)]);
+        shops.answer(0, true);
+        shops.assert(31, &[]);
+    }
+}
+
+#[test]
+fn a_corrected_number_does_not_return_after_a_restock() {
+    for (is_earlier, corrected, units) in [(true, 15, 15), (false, 12, 14)] {
+        let mut shops = Shops::of_kind("shopify", Ask, 1, 12);
+        shops.sell(0, 2);
+        shops.rest();
+        shops.edit(0, 40);
+        let earlier = is_earlier.then(|| shops.restock_first_order());
+        shops.set(0, corrected);
+        shops.sync();
+        shops.answer(0, true);
+        shops.node.now += 5 * SECOND_MS;
+        let cancelled = earlier.unwrap_or_else(|| shops.restock_first_order());
+        shops.deliver(0, vec![cancelled]);
+        shops.rest();
+        shops.assert(units, &[]);
+    }
+}
