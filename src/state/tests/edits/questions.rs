@@ -492,3 +492,24 @@ fn a_corrected_number_does_not_return_after_a_restock() {
         shops.assert(units, &[]);
     }
 }
+
+// Whole seconds cannot tell whether the restock is in the number. If it is not, the next reading must not replace that number.
+#[test]
+fn a_restock_just_after_a_surplus_leaves_it_whole() {
+    for sold in [0, 1, 2] {
+        let mut shops = Shops::of_kind("shopify", Ask, 1, 12);
+        shops.sell(0, 2);
+        shops.rest();
+        shops.set(0, 30);
+        shops.sync();
+        let cancelled = shops.restock_first_order();
+        shops.deliver(0, vec![cancelled]);
+        if sold > 0 {
+            shops.node.now += 2 * SECOND_MS;
+            shops.sell(0, sold);
+            shops.poll(0);
+        }
+        shops.wait();
+        shops.assert(12 - sold, &[(20, None)]);
+    }
+}

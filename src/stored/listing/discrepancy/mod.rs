@@ -142,6 +142,7 @@ impl Listing {
             // The differences of an ERP add up, and a push has set the earlier ones back.
             self.discrepancy.unexplained.forget_surplus(pushed);
         }
+        let found = self.discrepancy.return_restocks(found);
         // A lost push may have set just this quantity, long after it was given up.
         let may_be_late = self.range.late.is_some_and(|late| {
             let OpenUnits { sold, restocked } = self.range.open();

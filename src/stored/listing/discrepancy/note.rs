@@ -10,7 +10,7 @@ use types::fact::WriteOrigin;
 
 use crate::Millis;
 use crate::limits::{CLOCK_AHEAD_MS, LEVEL_MAX, QUIET_AFTER_MS, SECOND_MS};
-use crate::listing::{DifferenceOrigin, Discrepancy, Listing};
+use crate::listing::{Difference, DifferenceOrigin, Discrepancy, Listing};
 
 /// How far orders and pushes may have affected an edit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -35,6 +35,8 @@ pub struct EditNote {
     pub lowered: i64,
     /// Units that may have been sold before the reading, and so may hide a part of a surplus.
     earlier_sales: i64,
+    /// Restocked units that have explained a part of a surplus, although they may be newer. The next reading decides.
+    close_restocks: i64,
     /// True if the listing showed its `max`, and so not its earlier decreases.
     pub is_capped: bool,
     /// True if the shop keeps this surplus until it is answered.
@@ -75,6 +77,27 @@ impl Discrepancy {
         for found in self.unexplained.edits_mut().filter(|found| since <= found.since) {
             found.note.overlap = found.note.overlap.max(overlap);
         }
+    }
+
+    /// Notes that `units` restocked at the time `at` have explained a part of a surplus.
+    pub(crate) fn note_restock(&mut self, units: i64, at: Millis) {
+        let is_close = |found: &&mut Difference| {
+            found.units > 0 && found.since.abs_diff(at) <= SECOND_MS + CLOCK_AHEAD_MS
+        };
+        if let Some(found) = self.unexplained.edits_mut().find(is_close) {
+            found.note.close_restocks += units;
+        }
+    }
+
+    /// Returns `units` that a reading did not expect to the surplus from which close restocks have taken them. Returns the rest.
+    pub(crate) fn return_restocks(&mut self, mut units: i64) -> i64 {
+        for found in self.unexplained.edits_mut().filter(|found| found.units > 0) {
+            let returned = units.clamp(0, found.note.close_restocks);
+            found.note.close_restocks -= returned;
+            found.units += returned;
+            units -= returned;
+        }
+        units
     }
 
     /// Notes that no number includes the `units` of a sale at the time `at`, because it was made at another location.
@@ -199,8 +222,12 @@ impl Listing {
             Overlap::Quiet
         };
         let is_reported = self.range.reported().is_some_and(|(quantity, _)| quantity == read);
+        if !range.is_crossed {
+            unseen = self.discrepancy.return_restocks(unseen);
+        }
         for found in self.discrepancy.unexplained.edits_mut() {
             let note = &mut found.note;
+            note.close_restocks = note.close_restocks.min(range.since_request().restocked);
             if found.since == now && note.shown.is_none() {
                 (note.shown, note.overlap) = (Some(read.clamp(-LEVEL_MAX, LEVEL_MAX)), overlap);
                 (note.is_reported, note.earlier_sales) = (is_reported, range.open().sold);

@@ -92,6 +92,9 @@ impl Listing {
         let surplus = self.discrepancy.unexplained().surplus();
         let is_exact = surplus.is_some_and(|found| found.note.overlap != Overlap::Inexact);
         let mut rest = self.discrepancy.unexplained_mut().explain_since(since, units);
+        if let Some(at) = at.filter(|_| rest < units) {
+            self.discrepancy.note_restock(units - rest, at);
+        }
         if is_exact && rest != units {
             // A reading has shown a part of the restock.
             self.range.confirm_restock(rest);
