@@ -66,7 +66,7 @@ pub use push::test_push::{TestPush, TestStep};
 pub use push::{InFlight, PushState};
 pub use range::ExpectedRange;
 pub use range::drafts::{CommittedReading, CommittedUnits};
-pub use range::lost::{LatePushRange, Unanswered};
+pub use range::lost::{LateQuantities, Unanswered};
 pub use range::reading::OpenUnits;
 pub use range::reading::{ReadingTerms, is_expected_total};
 pub use range::relative::LostDifference;

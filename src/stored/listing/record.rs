@@ -8,7 +8,7 @@ use types::catalogue::ListingSpec;
 
 use crate::allocation::SalesVelocity;
 use crate::listing::{
-    CommittedUnits, CountNote, Counted, Discrepancy, ExpectedRange, InFlight, LatePushRange,
+    CommittedUnits, CountNote, Counted, Discrepancy, ExpectedRange, InFlight, LateQuantities,
     Listing, ListingLeeway, LostDifference, OpenUnits, Overwrite, PendingChange, PushState,
     SoldCount, TestPush, Unanswered, Unexplained, UnseenSales, UnsureSales, Written,
 };
@@ -28,7 +28,7 @@ pub struct ListingRecord<'a> {
     pub unexplained: Cow<'a, Unexplained>,
     pub in_flight: Option<InFlight>,
     pub unanswered: Option<Unanswered>,
-    pub late: Option<LatePushRange>,
+    pub late: Option<LateQuantities>,
     pub uncounted: bool,
     pub confirmed: Option<(i64, Millis)>,
     pub observed: Option<(i64, Millis)>,

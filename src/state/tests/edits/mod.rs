@@ -5,7 +5,6 @@ mod writes;
 
 use memory_shop::{MemoryShop, OrderChange};
 use proptest::prelude::*;
-use state::Reply;
 use state::allocation::Mode;
 use state::allocation::policy::Each;
 use state::changes::{
@@ -16,11 +15,13 @@ use state::command::reply::PushStep;
 use state::command::{Command, Fact, Outcome, Settled};
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, SECOND_MS};
+use state::listing::{Listing, ReadingTerms};
 use state::order::OrderTraits;
 use state::sync::checkout::{Cart, CartLine, CheckoutRequest, CheckoutStep, CheckoutVerdict};
 use state::sync::drift::{AskReason, Question, ShopDecision};
 use state::sync::edits::EditMode::{self, Accept, Ask, Overwrite};
 use state::sync::held::{UnpaidLine, UnpaidOrder};
+use state::{Reply, Stamp};
 
 use crate::common::{self, Node, START, cases, image, policy, request};
 
@@ -906,6 +907,13 @@ impl Shops {
         (shops, revision)
     }
 
+    /// Begins the push that is due in the first shop, and returns its revision.
+    fn stall(&mut self) -> u64 {
+        let step = self.node.intend("a", &self.sku);
+        let Some(PushStep::Push { revision, .. }) = step else { panic!("{step:?}") };
+        revision
+    }
+
     /// Receives units, or sells them in the second shop.
     fn change_elsewhere(&mut self, units: i64) {
         if units > 0 {
@@ -1169,12 +1177,93 @@ fn a_later_lost_push_does_not_pass_for_a_lost_difference() {
     let (mut shops, revision) = Shops::stalled(Ask, -3);
     shops.give_up(revision);
     shops.change_elsewhere(-3);
-    let step = shops.node.intend("a", &shops.sku);
-    let Some(PushStep::Push { revision, .. }) = step else { panic!("{step:?}") };
+    let revision = shops.stall();
     shops.overwrite(0, 4);
     shops.give_up(revision);
     shops.add(-3);
     shops.assert(4, &[]);
+}
+
+// The raise counted as applied, so the restock's units seemed to be missing.
+#[test]
+fn a_restock_may_pass_for_a_lost_raise() {
+    let mut shops = Shops::new(Ask);
+    shops.sell(0, 1);
+    shops.rest();
+    shops.receive(1);
+    let revision = shops.stall();
+    let cancelled = shops.restock_first_order();
+    shops.give_up(revision);
+    shops.deliver(0, vec![cancelled]);
+    shops.rest();
+    shops.assert(11, &[]);
+}
+
+// The reading is above the lost quantity, so it looks like an edit until the restock's order arrives.
+#[test]
+fn a_restock_may_land_on_a_lost_lowering() {
+    for (is_earlier, drifts) in [(true, vec![]), (false, vec![(-2, None)])] {
+        let mut shops = Shops::of_kind("amazon", Ask, 1, 11);
+        shops.sell(0, 1);
+        shops.rest();
+        shops.change_elsewhere(-3);
+        let revision = shops.stall();
+        let earlier = is_earlier.then(|| shops.restock_first_order());
+        shops.overwrite(0, 8);
+        shops.give_up(revision);
+        shops.node.now += 3 * SECOND_MS;
+        let cancelled = earlier.unwrap_or_else(|| shops.restock_first_order());
+        shops.deliver(0, vec![cancelled]);
+        (0..8).for_each(|_| shops.rest());
+        assert_eq!((shops.shown(), shops.drifts()), ([if is_earlier { 8 } else { 6 }; 2], drifts));
+    }
+}
+
+// The order has passed for a typed decrease. When it moves to another location, that unit is as old as its reading.
+#[test]
+fn a_new_sale_does_not_explain_the_units_of_an_order_that_has_moved() {
+    let terms =
+        ReadingTerms { timeout_ms: DAY_MS, is_first: false, has_writer: false, late_by: Some(0) };
+    let at = |seconds: u64| START + seconds * SECOND_MS;
+    let mut listing = Listing::default();
+    listing.observe(10, 0, terms, Stamp { index: 1, now: at(0) });
+    listing.moved(-1, Some(at(1)), at(2));
+    listing.request(Stamp { index: 2, now: at(3) });
+    listing.observe(9, 2, terms, Stamp { index: 3, now: at(4) });
+    listing.retract_sale(1, Some(at(1)), Some(at(2)), terms, at(10));
+    listing.moved(-1, Some(at(11)), at(12));
+    assert_eq!((listing.missing(), listing.range.open().sold), (1, 1));
+}
+
+// The units of the first push still wait for a poll when the second one is lost.
+#[test]
+fn a_late_difference_is_recognised_after_the_next_is_lost() {
+    for (added, drifts) in [(-3, vec![]), (-2, vec![(-2, None)])] {
+        let (mut shops, revision) = Shops::stalled(Ask, -3);
+        shops.give_up(revision);
+        shops.rest();
+        shops.set(0, 7 + added);
+        shops.sync();
+        shops.change_elsewhere(-1);
+        let revision = shops.stall();
+        shops.overwrite(0, 6 + added);
+        shops.give_up(revision);
+        shops.rest();
+        assert_eq!(shops.drifts(), drifts);
+    }
+}
+
+// The second push never lands, but accounts for a part of the first one's units.
+#[test]
+fn a_late_difference_is_recognised_beside_a_lost_quantity() {
+    let (mut shops, revision) = Shops::stalled(Ask, -4);
+    shops.give_up(revision);
+    shops.change_elsewhere(-1);
+    let revision = shops.stall();
+    shops.overwrite(0, 2);
+    shops.give_up(revision);
+    shops.rest();
+    shops.assert(5, &[]);
 }
 
 // The next owner knows nothing of the call.

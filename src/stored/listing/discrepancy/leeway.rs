@@ -152,7 +152,14 @@ impl Listing {
         let absorbed = quantities.map_or(0, |(new, old)| new - old - pushed.unwrap_or(0));
         let is_absolute = before.push.in_flight().is_some_and(|push| !push.is_relative);
         // After a newer unanswered push, the units count for that one.
-        self.follow_lost_difference(if is_absolute && pushed.is_none() { 0 } else { absorbed });
+        let of_newer = if is_absolute && pushed.is_none() { absorbed } else { 0 };
+        self.follow_lost_difference(absorbed - of_newer);
+        let open = self.range.open().sold;
+        if let Some(lost) = &mut self.range.lost_difference {
+            let closed = before.range.open().sold - open;
+            let crossed = if before.range.is_crossed { closed - absorbed.max(0) } else { 0 };
+            lost.disputed += (-of_newer).max(0) + crossed.max(0);
+        }
         let lost = match (before.push.in_flight(), pushed) {
             (Some(push), None) => Some(push.quantity - push.from),
             _ => None,

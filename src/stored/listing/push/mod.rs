@@ -45,7 +45,7 @@ pub struct PushState {
     failures: u32,
     must_push: bool,
     test_push: Option<TestPush>,
-    /// The end of the last push that could overwrite an order between its reading and its write; 0 without any.
+    /// The end of the last push that could overwrite an order, or be mistaken for one; 0 without any.
     pub(super) overwrites_until: Millis,
 }
 

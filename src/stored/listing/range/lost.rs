@@ -2,14 +2,14 @@
 //!
 //! A lost push is first [`Unanswered`], and widens the expected range: after a lost push from 10 to
 //! 6, any quantity from 6 to 10 is expected. Once the listing is read or set after the timeout, the
-//! push is only remembered as [`LatePushRange`]. A *feed* is a bulk upload, and has a longer timeout than a
+//! push is only remembered as [`LateQuantities`]. A *feed* is a bulk upload, and has a longer timeout than a
 //! single call.
 //!
 //! Without that memory, the push of `edits::a_quantity_that_lands_late_needs_no_person` becomes a question.
 
 use serde::{Deserialize, Serialize};
 
-use crate::listing::{ExpectedRange, InFlight, Listing, LostDifference};
+use crate::listing::{DifferenceOrigin, ExpectedRange, InFlight, Listing, LostDifference};
 use crate::{Millis, Stamp, limits};
 
 /// A push whose outcome is unknown, or a feed that a sale did not wait for.
@@ -56,7 +56,7 @@ impl Unanswered {
 
 /// Two quantities that the last lost pushes may still leave. A number between them is an edit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LatePushRange {
+pub struct LateQuantities {
     /// The lowest quantity. Never above `max`.
     pub min: i64,
     /// The highest quantity.
@@ -71,7 +71,7 @@ impl ExpectedRange {
     pub(crate) fn add_unanswered(&mut self, lost: InFlight, now: Millis) {
         self.must_read = true;
         if lost.is_relative {
-            self.lost_difference = Some(LostDifference::new(lost, now));
+            self.lost_difference = Some(LostDifference::new(lost, self.lost_difference, now));
         }
         let keep = if lost.fed { limits::FEED_KEEP_MS } else { limits::SETTING_KEEP_MS };
         // The push expected the open restocks. Those that its owner did not find were taken off the quantity, like sales.
@@ -102,7 +102,7 @@ impl ExpectedRange {
         self.late.take_if(|late| late.until <= now);
         let Some(push) = self.unanswered.take_if(|push| push.is_requested) else { return };
         let (min, max) = push.sent.unwrap_or((push.min, push.max));
-        self.late = Some(LatePushRange { min, max, until: now + limits::LATE_SETTING_KEEP_MS });
+        self.late = Some(LateQuantities { min, max, until: now + limits::LATE_SETTING_KEEP_MS });
     }
 
     /// Preserves the timeout of a lost feed, so that the end of another feed cannot shorten it.
@@ -137,6 +137,29 @@ impl Listing {
         self.range.unanswered().is_some_and(|push| {
             push.max > room || push.has_feed() && Some(push.max) > self.shown_min()
         })
+    }
+
+    /// Attributes missing units to a lost lowering, if a restock of `units` at the time `since` explains why a reading found more
+    /// than its quantity. Returns the restocked units that this reading has shown.
+    pub(super) fn restocked_on_lost_push(&mut self, units: i64, since: Millis, now: Millis) -> i64 {
+        let sent = self.range.unanswered.and_then(|push| push.sent).map(|(_, max)| max);
+        let sent = sent.or(self.range.late.map(|late| late.max));
+        // A lost difference is recognised by its size instead.
+        let Some(sent) = sent.filter(|_| self.range.lost_difference.is_none()) else { return 0 };
+        let waiting = self.discrepancy.unexplained_mut();
+        let shown = waiting.edits_mut().find_map(|found| {
+            let above = found.note.shown? - sent;
+            let is_push = found.units < 0
+                && found.purchase.is_none()
+                && (1..=found.since).contains(&since)
+                && (1..=units).contains(&above);
+            is_push.then(|| {
+                (found.origin, found.until) =
+                    (DifferenceOrigin::LostPushOrKit, now + limits::SETTING_KEEP_MS);
+                above
+            })
+        });
+        shown.unwrap_or(0)
     }
 
     /// Handles the end of a feed whose push was given up. The channel applied the feed before or after later pushes,

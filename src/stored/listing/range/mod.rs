@@ -22,7 +22,7 @@ pub(super) mod unseen;
 pub(super) mod unsure;
 
 use crate::listing::{
-    CommittedUnits, LatePushRange, Listing, ListingRecord, LostDifference, OpenUnits, Unanswered,
+    CommittedUnits, LateQuantities, Listing, ListingRecord, LostDifference, OpenUnits, Unanswered,
     UnseenSales, UnsureSales,
 };
 use crate::{Millis, Stamp, limits};
@@ -47,7 +47,7 @@ pub struct ExpectedRange {
     must_read: bool,
     unanswered: Option<Unanswered>,
     /// Quantities of lost pushes whose time ran out. The channel may have set them, or may still set them.
-    pub(super) late: Option<LatePushRange>,
+    pub(super) late: Option<LateQuantities>,
     /// A relative push that the channel may still add on top of later pushes.
     pub(super) lost_difference: Option<LostDifference>,
     observed: Option<(i64, Millis)>,

@@ -11,7 +11,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::limits::CLOCK_AHEAD_MS;
-use crate::listing::{LatePushRange, Listing, Overlap, Unanswered};
+use crate::listing::{LateQuantities, Listing, Overlap, Unanswered};
 use crate::{Millis, Stamp, limits};
 
 /// Open units: sales and restocks that the last known quantity may or may not include.
@@ -91,7 +91,8 @@ impl Listing {
         self.count_ordered(-units);
         let surplus = self.discrepancy.unexplained().surplus();
         let is_exact = surplus.is_some_and(|found| found.note.overlap != Overlap::Inexact);
-        let mut rest = self.discrepancy.unexplained_mut().explain_since(since, units);
+        let mut rest = units - self.restocked_on_lost_push(units, since, now);
+        rest = self.discrepancy.unexplained_mut().explain_since(since, rest);
         if let Some(at) = at.filter(|_| rest < units) {
             self.discrepancy.note_restock(units - rest, at);
         }
@@ -101,7 +102,7 @@ impl Listing {
         }
         self.range.is_crossed |= is_crossed && rest != 0;
         if let Some(lost) = self.range.lost_difference.as_mut().filter(|_| is_crossed) {
-            lost.crossed += (rest - units).max(0);
+            lost.disputed += (rest - units).max(0);
         }
         rest -= self.reopen_purchases(rest, now);
         self.move_test(rest);
@@ -151,7 +152,7 @@ impl Listing {
             && let Some(shown) = self.expected()
         {
             let (min, until) = (shown - explained, now + limits::LATE_SETTING_KEEP_MS);
-            let late = self.range.late.get_or_insert(LatePushRange { min, max: min, until });
+            let late = self.range.late.get_or_insert(LateQuantities { min, max: min, until });
             (late.min, late.max) = (min, late.max.max(min));
             self.range.must_read = true;
         }
@@ -202,7 +203,10 @@ impl Listing {
         }
         // A raise that was applied cannot be applied again. A lowering is not certain, because it can look like a sale.
         let is_raised = push.is_some_and(|push| push.quantity == quantity && quantity > push.from);
-        self.range.unanswered.take_if(|_| is_raised);
+        if self.range.unanswered.take_if(|_| is_raised).is_some() {
+            // A restock may have passed for it, and then no reading will show that restock.
+            self.push.overwrites_until = self.push.overwrites_until.max(now);
+        }
     }
 
     /// Compares a reading with the range around `shown`, records any difference, and closes the open units that it has decided.

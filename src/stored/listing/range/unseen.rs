@@ -117,7 +117,13 @@ impl Listing {
         // The order may have passed for a hidden part of a surplus.
         self.discrepancy.mark_overlap(Overlap::Inexact, 0);
         if self.range.shown.is_some() {
-            self.discrepancy.unexplained_mut().find(left.min(0), now, terms.timeout_ms);
+            // They were gone by the last reading, so no later order explains them.
+            let (since, until) = (self.known_at(), now + terms.timeout_ms);
+            self.discrepancy.unexplained_mut().find(
+                left.min(0),
+                since,
+                until.saturating_sub(since),
+            );
         }
         // Units that are no longer unseen need no leeway for a later fall. It would excuse an edit.
         let retracted = (before.units - self.range.unseen.units.max(0)).max(0);
