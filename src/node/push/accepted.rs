@@ -44,9 +44,10 @@ const DIFFERENCE_WAIT: Duration = Duration::from_secs(30);
 const READ_INTERVAL_FOR_DIFFERENCE: Duration = Duration::from_secs(5);
 
 /// The longest time for which readings have lately lacked an accepted push.
-#[derive(Clone, Copy)]
 pub(super) struct ReadingLag {
     longest: Duration,
+    /// The listing, while only one has lagged. An unreported restock may have undone its push.
+    only: Option<String>,
     /// When a reading last lacked a push.
     found_at: Instant,
 }
@@ -143,12 +144,13 @@ impl AcceptedPush {
         sold > 0 && sold < (self.without - shown).abs()
     }
 
-    /// Returns true if a sale waits, and the listing has moved by as many units as the push changes. Further readings will
-    /// hardly tell whether it was carried out.
+    /// Returns true if a sale waits, and the listing has moved by as many units as the push changes, or has fallen at least halfway
+    /// without an order. Further readings will hardly tell whether it was carried out.
     fn is_hidden_in(&self, shown: i64) -> bool {
         // An earlier push may have overwritten the sales that `without` allows for.
         let moved = (self.moved + (shown - self.without).abs()).max(self.row.from - shown);
-        self.is_awaited && (self.row.quantity - self.row.from).abs() <= moved
+        let is_halfway = (1..=self.without - shown).contains(&(shown - self.row.quantity));
+        self.is_awaited && (is_halfway || (self.row.quantity - self.row.from).abs() <= moved)
     }
 
     /// Returns true if the channel shows neither the old nor the accepted quantity, and no sale explains that. Restocked
@@ -195,10 +197,11 @@ impl<A: ClusterView> Pusher<A> {
         }
     }
 
-    /// How long the channel's readings lag at least; `None` if they have not lagged lately.
-    fn lag(&self) -> Option<Duration> {
-        let lag = *self.lag.lock();
-        lag.filter(|lag| lag.found_at.elapsed() < self.deadline()).map(|lag| lag.longest)
+    /// How long the readings of a push lag at least; `None` if they have not lagged lately.
+    fn lag(&self, one: &AcceptedPush) -> Option<Duration> {
+        let lag = self.lag.lock();
+        let lag = lag.as_ref().filter(|lag| lag.found_at.elapsed() < self.deadline())?;
+        lag.only.as_ref().is_none_or(|sku| *sku == one.row.place.sku).then_some(lag.longest)
     }
 
     /// Notes a reading that has the quantity from before a push, although a sale would not wait for it any longer.
@@ -206,9 +209,14 @@ impl<A: ClusterView> Pusher<A> {
         let age = one.since.elapsed();
         let is_old = shown == one.row.from && one.moved == 0 && !self.client.lags(&one.row.place);
         if is_old && age >= self.sale_waits() {
-            let longest = age.max(self.lag().unwrap_or_default());
-            let lag = ReadingLag { longest, found_at: Instant::now() };
-            *self.lag.lock() = Some(lag);
+            let (mut lag, sku) = (self.lag.lock(), &one.row.place.sku);
+            let (longest, only) = match lag.take() {
+                Some(last) if last.found_at.elapsed() < self.deadline() => {
+                    (age.max(last.longest), last.only.filter(|only| only == sku))
+                }
+                _ => (age, Some(sku.clone())),
+            };
+            *lag = Some(ReadingLag { longest, only, found_at: Instant::now() });
         }
     }
 
@@ -221,7 +229,7 @@ impl<A: ClusterView> Pusher<A> {
             let offered = listing.shown_min().unwrap_or(0).max(1);
             return allocation().is_some_and(|allocation| allocation.desired < offered);
         }
-        if one.makes_room && self.lag().is_some() {
+        if one.makes_room && self.lag(one).is_some() {
             return allocation().is_some_and(|allocation| allocation.desired != one.row.quantity);
         }
         change.class == Class::Sale
@@ -238,7 +246,7 @@ impl<A: ClusterView> Pusher<A> {
                     .allocation(name, &place.sku)
                     .is_some_and(|to| to.desired == *quantity)
         };
-        self.lag().is_some()
+        self.lag(one).is_some()
             && listing.push.stale().is_some()
             && !one.makes_room
             && one.since.elapsed() >= READ_INTERVAL_MIN
@@ -403,11 +411,11 @@ impl<A: ClusterView> Pusher<A> {
         }
         self.record_lag(one, shown);
         // So early, even a reading that fits the push may be an old one.
-        let is_early = self.lag().is_some_and(|lag| one.since.elapsed() < lag);
+        let is_early = self.lag(one).is_some_and(|lag| one.since.elapsed() < lag);
         let is_seen = one.is_seen_in(shown);
         // This very reading may be the first that lags. If the push were given up, its quantity would later look like a sale.
         let lags =
-            shown == one.row.from && (self.lag().is_some() || self.client.lags(&one.row.place));
+            shown == one.row.from && (self.lag(one).is_some() || self.client.lags(&one.row.place));
         let may_presume = one.is_presumed || is_last && one.is_awaited && !one.makes_room && lags;
         if may_presume || is_seen || one.explains(shown) {
             let is_presumed = is_early || may_presume && !one.is_certain_in(shown);
@@ -423,7 +431,7 @@ impl<A: ClusterView> Pusher<A> {
         if !(is_last || one.is_hidden_in(shown) || one.is_overtaken_by(shown)) {
             return None;
         }
-        if self.lag().is_some() {
+        if self.lag(one).is_some() {
             // The push is given up. Later readings may still show it, or the sales that followed it.
             self.mark_readings_uncertain(one, shown);
         }
@@ -511,5 +519,14 @@ mod tests {
             AcceptedPush { without: 145, moved: 1, is_awaited: true, ..AcceptedPush::new(row, 1) };
         assert!(push.is_hidden_in(145));
         assert!(!AcceptedPush { without: 147, ..push }.is_hidden_in(147));
+    }
+
+    // A lowering from 204 to 201 and an unreported restock leave 202, which no further reading changes.
+    #[test]
+    fn a_restock_hides_a_lowering() {
+        let place = connectors::OfferAddress::default();
+        let row = QuantityRow { place, quantity: 201, from: 204, is_relative: false };
+        let push = AcceptedPush { is_awaited: true, ..AcceptedPush::new(row, 1) };
+        assert_eq!([202, 203].map(|shown| push.is_hidden_in(shown)), [true, false]);
     }
 }

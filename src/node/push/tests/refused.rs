@@ -183,6 +183,25 @@ async fn a_sale_does_not_wait_for_a_reading_that_lags() {
     }
 }
 
+// An unreported restock can undo one push. If that made the whole channel lag, its readings would hide every edit.
+#[tokio::test(start_paused = true)]
+async fn a_channel_lags_only_once_two_listings_do() {
+    let node = world(Definition { compares: false, ..definition() }, 1, 3);
+    let shop = FakeShop::with(10, 0);
+    start(&node, 1, &shop);
+    node.moved(MovementKind::Receipt, 0..3, 9);
+    at_rest(&node).await;
+    shop.lock().forgets = true;
+    for (n, is_presumed) in [false, false, true].into_iter().enumerate() {
+        for pause in [300, 650] {
+            node.moved(MovementKind::Sale, n..n + 1, 1);
+            sleep(Duration::from_millis(pause)).await;
+        }
+        assert_eq!(sent_at(&shop, n, 7).is_some(), is_presumed, "{n}");
+        sleep(Duration::from_secs(10)).await;
+    }
+}
+
 // A push that is accepted and lost would never be repeated. Constant readings of it would take the calls of others, and
 // a node whose channel is paused meanwhile would do nothing else.
 #[tokio::test(start_paused = true)]
