@@ -118,12 +118,9 @@ impl Listing {
         self.discrepancy.mark_overlap(Overlap::Inexact, 0);
         if self.range.shown.is_some() {
             // They were gone by the last reading, so no later order explains them.
-            let (since, until) = (self.known_at(), now + terms.timeout_ms);
-            self.discrepancy.unexplained_mut().find(
-                left.min(0),
-                since,
-                until.saturating_sub(since),
-            );
+            let since = self.known_at();
+            let timeout = terms.timeout_ms + now.saturating_sub(since);
+            self.discrepancy.unexplained_mut().find(left.min(0), since, timeout);
         }
         // Units that are no longer unseen need no leeway for a later fall. It would excuse an edit.
         let retracted = (before.units - self.range.unseen.units.max(0)).max(0);
