@@ -130,10 +130,11 @@ impl Listing {
         self.range.shown().map(|shown| shown - self.range.open().sold)
     }
 
-    /// Units that a reading found gone and that no order explains yet.
+    /// Units that a reading found gone and that no order explains yet, with the rejected ones that its number also lacks.
     #[must_use]
     pub fn missing(&self) -> i64 {
-        self.discrepancy.unexplained().missing()
+        let waiting = self.discrepancy.unexplained();
+        waiting.missing() + waiting.edits().map(|found| found.note.released).sum::<i64>()
     }
 
     /// Units that may be sold, or may be gone only because of a push or a kit's sale. They lower no

@@ -513,3 +513,22 @@ fn a_restock_just_after_a_surplus_leaves_it_whole() {
         shops.assert(12 - sold, &[(20, None)]);
     }
 }
+
+// The shops were raised by the rejected units until the newer number became a question.
+#[test]
+fn a_rejection_raises_no_shop_above_a_newer_number() {
+    for (shop, is_sale) in [(0, false), (1, false), (0, true), (1, true)] {
+        let mut shops = Shops::with(Ask, 1, 20);
+        shops.edit(0, 15);
+        if is_sale {
+            shops.sell(shop, 5);
+        }
+        shops.set(shop, 10);
+        shops.sync();
+        shops.answer(0, false);
+        assert_eq!(shops.shown(), [10; 2]);
+        shops.rest();
+        let (units, drifts) = if is_sale { (15, vec![]) } else { (10, vec![(-10, None)]) };
+        assert_eq!((shops.shown(), shops.drifts()), ([units; 2], drifts));
+    }
+}

@@ -37,6 +37,8 @@ pub struct EditNote {
     earlier_sales: i64,
     /// Restocked units that have explained a part of a surplus, although they may be newer. The next reading decides.
     close_restocks: i64,
+    /// The units of a rejected question that this number lacks too. They stay off sale while it waits.
+    pub(crate) released: i64,
     /// True if the listing showed its `max`, and so not its earlier decreases.
     pub is_capped: bool,
     /// True if the shop keeps this surplus until it is answered.
@@ -158,15 +160,16 @@ impl Listing {
     /// Keeps the numbers of the waiting edits, although `released` units for which the listing was lowered return to sale.
     /// If they are its own, its next difference followed them.
     pub fn allow_for_release(&mut self, released: i64, is_own: bool) {
-        let mut edits = self.discrepancy.unexplained.edits_mut();
-        if is_own {
-            edits.next().into_iter().for_each(|found| found.note.offset -= released);
-            return;
-        }
-        for found in edits {
-            let told = found.note.lowered.min(released);
-            found.note.lowered -= told;
+        let edits = self.discrepancy.unexplained.edits_mut();
+        let mut rest = released;
+        for found in edits.take(if is_own { 1 } else { usize::MAX }) {
+            let told = if is_own { released } else { found.note.lowered.min(released) };
+            found.note.lowered -= if is_own { 0 } else { told };
             found.note.offset -= told;
+            if found.units < 0 {
+                found.note.released += told.min(rest);
+                rest -= told.min(rest);
+            }
         }
     }
 
