@@ -166,7 +166,7 @@ impl Listing {
             let told = if is_own { released } else { found.note.lowered.min(released) };
             found.note.lowered -= if is_own { 0 } else { told };
             found.note.offset -= told;
-            if found.units < 0 {
+            if found.units < 0 && found.purchase.is_none() {
                 found.note.released += told.min(rest);
                 rest -= told.min(rest);
             }
