@@ -261,7 +261,7 @@ pub(crate) static BUGS: &[Bug] = &[
     Bug {
         breaks: "an order explains missing units, and is not taken off beside them",
         file: "src/stored/listing/range/reading.rs",
-        right: "self.discrepancy.unexplained_mut().explain_since(since, units)",
+        right: "self.discrepancy.unexplained_mut().explain_since(since, rest)",
         wrong: "units",
         caught_by: state("scripts::readings::a_lost_webhook"),
     },

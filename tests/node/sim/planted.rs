@@ -84,8 +84,9 @@ fn a_shortened_history_fails_again_and_is_much_shorter() {
 #[test]
 #[ignore = "`make test-planted` runs it"]
 fn the_oracle_finds_a_raise_over_sales_whose_webhooks_are_lost() {
-    let options = "--offers --seed 1 --minutes 1 --modes shared --sales 4 --troubles scarce+flash \
-                   --no-yardstick";
+    // About one seed in three has a sale during such a raise.
+    let options = "--offers --seed 1 --seeds 6 --minutes 1 --modes shared --sales 4 \
+                   --troubles scarce+flash --no-yardstick";
     let said = simulated("sold-is-put-back", options);
     assert!(
         said.contains("raised an offer above the stock") && !said.contains("wrong after"),
