@@ -194,7 +194,7 @@ async fn a_channel_lags_only_once_two_listings_do() {
     shop.lock().forgets = true;
     for (n, is_presumed) in [false, false, true].into_iter().enumerate() {
         for pause in [300, 650] {
-            node.moved(MovementKind::Sale, n..n + 1, 1);
+            node.moved(MovementKind::Sale, n..=n, 1);
             sleep(Duration::from_millis(pause)).await;
         }
         assert_eq!(sent_at(&shop, n, 7).is_some(), is_presumed, "{n}");

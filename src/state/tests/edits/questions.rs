@@ -457,9 +457,9 @@ fn a_question_returns_if_a_restock_has_replaced_it() {
         shops.rest();
         shops.set(0, 29);
         if is_settled {
-            shops.rest()
+            shops.rest();
         } else {
-            shops.sync()
+            shops.sync();
         }
         let cancelled = shops.restock_first_order();
         shops.set(0, 12);
