@@ -132,7 +132,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Asks about a replaced surplus again, if a restock of `units` at the time `at` explains the number that was answered instead.
+    /// Reopens the question that the last answered number had replaced, if that number was only a restock of `units` at `at`.
     pub(super) fn reopen_replaced(
         &mut self,
         work: &mut Work,

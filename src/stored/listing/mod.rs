@@ -130,7 +130,8 @@ impl Listing {
         self.range.shown().map(|shown| shown - self.range.open().sold)
     }
 
-    /// Units that a reading found gone and that no order explains yet, with the rejected ones that its number also lacks.
+    /// Units that a reading found gone and that no order explains yet. They include the units of a rejected question while
+    /// a newer decrease waits for orders.
     #[must_use]
     pub fn missing(&self) -> i64 {
         let waiting = self.discrepancy.unexplained();

@@ -154,6 +154,7 @@ impl Listing {
         // After a newer unanswered push, the units count for that one.
         let of_newer = if is_absolute && pushed.is_none() { absorbed } else { 0 };
         self.follow_lost_difference(absorbed - of_newer);
+        // The lost difference may have taken the units that passed for the newer push, or for crossed sales.
         let open = self.range.open().sold;
         if let Some(lost) = &mut self.range.lost_difference {
             let closed = before.range.open().sold - open;

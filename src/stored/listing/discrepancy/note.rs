@@ -35,9 +35,9 @@ pub struct EditNote {
     pub lowered: i64,
     /// Units that may have been sold before the reading, and so may hide a part of a surplus.
     earlier_sales: i64,
-    /// Restocked units that have explained a part of a surplus, although they may be newer. The next reading decides.
+    /// Units that restocks took off this surplus, although their time is too close to its reading to tell which came first.
     close_restocks: i64,
-    /// The units of a rejected question that this number lacks too. They stay off sale while it waits.
+    /// Units of a rejected question that stay off sale while this newer decrease waits for orders.
     pub(crate) released: i64,
     /// True if the listing showed its `max`, and so not its earlier decreases.
     pub is_capped: bool,
@@ -91,7 +91,7 @@ impl Discrepancy {
         }
     }
 
-    /// Returns `units` that a reading did not expect to the surplus from which close restocks have taken them. Returns the rest.
+    /// Adds unexpected `units` back to a surplus, because they show that its close restocks came after it. Returns the rest.
     pub(crate) fn return_restocks(&mut self, mut units: i64) -> i64 {
         for found in self.unexplained.edits_mut().filter(|found| found.units > 0) {
             let returned = units.clamp(0, found.note.close_restocks);
@@ -158,7 +158,8 @@ impl Listing {
     }
 
     /// Keeps the numbers of the waiting edits, although `released` units for which the listing was lowered return to sale.
-    /// If they are its own, its next difference followed them.
+    /// If they are its own, its next difference followed them. A waiting decrease keeps them off sale, unless it may be an
+    /// unpaid purchase, which can wait without a time limit.
     pub fn allow_for_release(&mut self, released: i64, is_own: bool) {
         let edits = self.discrepancy.unexplained.edits_mut();
         let mut rest = released;

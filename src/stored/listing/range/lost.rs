@@ -139,8 +139,10 @@ impl Listing {
         })
     }
 
-    /// Attributes missing units to a lost lowering, if a restock of `units` at the time `since` explains why a reading found more
-    /// than its quantity. Returns the restocked units that this reading has shown.
+    /// Attributes missing units to a lost lowering that a restock of `units` followed. Returns the restocked units that the
+    /// reading has shown.
+    ///
+    /// Example: a push from 10 to 7 is lost, and a reading finds 8. With a restock of 1 before that reading, this is no edit.
     pub(super) fn restocked_on_lost_push(&mut self, units: i64, since: Millis, now: Millis) -> i64 {
         let sent = self.range.unanswered.and_then(|push| push.sent).map(|(_, max)| max);
         let sent = sent.or(self.range.late.map(|late| late.max));
