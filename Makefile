@@ -66,7 +66,7 @@ planted-in-source:
 
 RELEASE ?= 0.5
 seal: ## builds the module that replays the logs of RELEASE, and checks that it has the recorded bytes; see docs/develop/release.md
-	src/sealed/build $(RELEASE)
+	src/state/sealed/build $(RELEASE)
 
 test-plugin: ## the tests of the WooCommerce plugin alone; needs phpunit
 	phpunit -c tests/woocommerce
@@ -103,7 +103,7 @@ lint: conventions lint-plugin ## format, lints, licences
 	$(CARGO) clippy --workspace --test upgrade --test planted_bugs --locked -- -D warnings
 
 lint-sealed: ## format and lints of the wrapper of RELEASE; needs the Git history
-	src/sealed/build $(RELEASE) lint
+	src/state/sealed/build $(RELEASE) lint
 
 lint-plugin: ## syntax, style and undefined variables in the WooCommerce plugin
 	@if command -v phpcs >/dev/null && command -v phpmd >/dev/null; then cd deploy/woocommerce && phpcs && phpmd stockraft text phpmd.xml; \

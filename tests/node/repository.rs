@@ -57,7 +57,7 @@ fn sled_and_bincode_are_named_in_one_file_each() {
 /// The macro `owns!` needs this accessor. A rule that called it could write the tables of every area.
 #[test]
 fn no_rule_bypasses_the_owner_of_a_table() {
-    let rules = Path::new(ROOT).join("src/rules");
+    let rules = Path::new(ROOT).join("src/state/rules");
     let mut found = sources();
     found.retain(|path| {
         path.starts_with(&rules) && fs::read_to_string(path).unwrap().contains("unguarded")
@@ -107,7 +107,7 @@ fn the_crates_of_the_product_do_not_depend_on_the_lab() {
     ]);
     let tree = String::from_utf8(cargo.current_dir(ROOT).output().unwrap().stdout).unwrap();
     assert!(tree.contains("stockraft-node") && tree.contains("stockraft-state"), "{tree}");
-    assert!(!tree.contains(&format!("{ROOT}/src/lab/")), "{tree}");
+    assert!(!tree.contains(&format!("{ROOT}/src/demo")), "{tree}");
 }
 
 /// One dependency on the state would rebuild all of these for each changed rule.

@@ -60,6 +60,6 @@ function* examples(schemas, ajv) {
 /** The errors of a document, which `ajv` knows as `api`. */
 export function documentFaults(document, ajv) {
   const { schemas } = document.components;
-  const source = sources("src/api/") + sources("src/model/");
+  const source = sources("src/api/");
   return [...files(document), ...enums(schemas, source), ...codes(schemas, source), ...examples(schemas, ajv)];
 }

@@ -13,18 +13,18 @@ const EXCEPTIONS: &[&str] = &[
     "connectors/lib.rs",
     "connectors/settings/channel.rs",
     // Replay must not depend on the registry, so the state has its own table.
-    "types/channel/capabilities.rs",
+    "state/types/channel/capabilities.rs",
     // The words by which plugins mark the orders that they copy from marketplaces.
     "connectors/woocommerce/parser/order.rs",
     // The layouts of the files that shops export.
-    "sheets/",
+    "api/sheets/",
     // The simulated shops share no code with the product.
-    "lab/",
+    "demo/",
     "cli/sim_marketplace/",
     // Example values.
     "api/openapi/",
-    "config/console.rs",
-    "config/policies.rs",
+    "node/config/console.rs",
+    "node/config/policies.rs",
 ];
 
 /// The lines of product code below a path in `src/`, each with its file. Leaves out tests and comments.

@@ -13,7 +13,7 @@ fn sentence(text: &str) -> String {
 
 #[test]
 fn the_page_is_current() {
-    let mut page = Page::new("Condition codes", "src/model/conditions/codes.rs");
+    let mut page = Page::new("Condition codes", "src/api/schema/conditions/codes.rs");
     page.add(
         "Each item that [needs attention](../use/attention.md) has one of these codes. Match on the code in \
          scripts and alerts, because the wording can change. `{name}` stands for a value, and text in square \

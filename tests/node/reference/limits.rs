@@ -4,22 +4,22 @@ use state::limits::{self, DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS};
 
 use super::{Page, escape, read};
 
-const SOURCE: &str = "src/primitives/limits.rs";
+const SOURCE: &str = "src/state/primitives/limits.rs";
 
 /// The limits outside the state that users meet: file, constant and description.
 const OTHERS: &[(&str, &str, &str)] = &[
     ("src/api/imports/upload.rs", "FILE_BYTES_MAX", "Size of an imported file."),
-    ("src/sheets/lib.rs", "ROWS_MAX", "Rows of an imported file."),
-    ("src/sheets/table.rs", "COLUMNS_MAX", "Columns of an imported file."),
-    ("src/sheets/table.rs", "ROW_BYTES_MAX", "Size of one row."),
-    ("src/sheets/table.rs", "TITLE_ROWS_MAX", "Rows that are searched for the header."),
+    ("src/api/sheets/lib.rs", "ROWS_MAX", "Rows of an imported file."),
+    ("src/api/sheets/table.rs", "COLUMNS_MAX", "Columns of an imported file."),
+    ("src/api/sheets/table.rs", "ROW_BYTES_MAX", "Size of one row."),
+    ("src/api/sheets/table.rs", "TITLE_ROWS_MAX", "Rows that are searched for the header."),
     ("src/api/imports/workbook.rs", "UNPACKED_MAX", "Bytes of a decompressed workbook."),
     ("src/api/http/calendar.rs", "DAYS_MAX", "Days in one request for daily figures."),
-    ("src/model/page.rs", "PAGE_MAX", "Items on one page of an API response."),
+    ("src/api/schema/page.rs", "PAGE_MAX", "Items on one page of an API response."),
     ("src/console/access.rs", "FORM_BYTES_MAX", "Size of a form in the console."),
     ("src/console/access.rs", "VIEWER_FORM_BYTES_MAX", "Size of a viewer's form."),
     ("src/console/form.rs", "FORM_FIELDS_MAX", "Fields of a form in the console."),
-    ("src/model/access.rs", "PASSWORD_LEN_MIN", "Minimum characters of a password."),
+    ("src/api/schema/access.rs", "PASSWORD_LEN_MIN", "Minimum characters of a password."),
 ];
 
 /// Evaluates numbers and constants of `source`, joined by `<<`, `+`, `*` and `/`. Anything else panics.

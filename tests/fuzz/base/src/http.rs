@@ -8,7 +8,7 @@ use bytes::Bytes;
 use http_body_util::Full;
 use hyper::{HeaderMap, Request, Response, StatusCode};
 
-#[path = "../../../../src/base/http/retry_after.rs"]
+#[path = "../../../../src/node/runtime/http/retry_after.rs"]
 mod retry_after;
 
 pub use retry_after::{millis, retry_after_ms, retry_after_within_ms};

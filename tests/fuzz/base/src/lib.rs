@@ -1,11 +1,11 @@
 //! Stands in for the crate `base`: the same pure modules and clock, and an [`http`] that replaces the network.
 
-#[path = "../../../../src/base/backoff.rs"]
+#[path = "../../../../src/node/runtime/backoff.rs"]
 mod backoff;
-#[path = "../../../../src/base/clock.rs"]
+#[path = "../../../../src/node/runtime/clock.rs"]
 pub mod clock;
 pub mod http;
-#[path = "../../../../src/base/text.rs"]
+#[path = "../../../../src/node/runtime/text.rs"]
 pub mod text;
 
 pub use backoff::Backoff;

@@ -16,7 +16,7 @@ use super::shops::DemoShops;
 const STATUS_EVERY: Duration = Duration::from_secs(5);
 
 /// The main file of the plugin, whose header has its version.
-const PLUGIN: &str = include_str!("../../../deploy/woocommerce/stockraft/stockraft.php");
+const PLUGIN: &str = include_str!("../../deploy/woocommerce/stockraft/stockraft.php");
 
 /// The two shops of a race, if the demo has both.
 pub(super) fn racers(shops: &DemoShops) -> Option<[&SimulatedShop; 2]> {
