@@ -21,13 +21,13 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use base::clock;
-use base::http::retry_after_ms;
 use cluster::{Raft, codec};
 use config::Config;
 use goods::{Goods, LOCATIONS, SHOP, listing, sku};
 use marketplace::load::{self, LoadPlan, LoadReport};
 use marketplace::{ShopItem, ShopKind, ShopOptions};
+use runtime::clock;
+use runtime::http::retry_after_ms;
 use serde_json::Value;
 use testkit::http::Http;
 use testkit::{Node, write_private};

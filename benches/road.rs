@@ -19,8 +19,6 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use channels::signature::{Scheme, SignatureVerdict, verify};
-use channels::{Parsed, Verified};
 use config::Config;
 use hmac::{Hmac, KeyInit, Mac};
 use http_body_util::Full;
@@ -28,6 +26,8 @@ use hyper::{HeaderMap, Request};
 use marketplace::load::{self, LoadPlan, LoadReport};
 use node::inbox::delivery::deliver;
 use node::queue::route::Router;
+use parsing::signature::{Scheme, SignatureVerdict, verify};
+use parsing::{Parsed, Verified};
 use serde_json::json;
 use sha2::Sha256;
 use testkit::{Cluster, TOKEN};

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::time::Duration;
 use std::{env, fs, process};
 
-use base::clock;
 use cluster::{Raft, codec};
+use runtime::clock;
 use serde_json::Value;
 use state::limits::DAY_MS;
 use testkit::http::Http;

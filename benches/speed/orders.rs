@@ -20,8 +20,8 @@ pub(crate) fn store() -> ShopOptions {
 }
 
 /// A request as the public listener receives it.
-pub(crate) fn asked<'a>(headers: &'a HeaderMap, body: &'a [u8]) -> channels::SignedRequest<'a> {
-    channels::SignedRequest {
+pub(crate) fn asked<'a>(headers: &'a HeaderMap, body: &'a [u8]) -> parsing::SignedRequest<'a> {
+    parsing::SignedRequest {
         method: &Method::POST,
         target: "/webhooks/bench",
         headers,

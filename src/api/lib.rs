@@ -194,7 +194,7 @@ impl AdminApi {
         work: impl FnOnce(&Frozen, &History) -> Result<T, Problem> + Send + 'static,
     ) -> Result<T, Problem> {
         let (turn, frozen, history) = self.begin_state_read().await;
-        let done = base::task::blocking(move || {
+        let done = runtime::task::blocking(move || {
             // Keep the permit to the end of the work, even if the client has left.
             let _turn = turn;
             work(&frozen, &history)

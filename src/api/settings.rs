@@ -13,16 +13,16 @@ use crate::http::route::{Route, routes};
 use crate::http::{access, view};
 use crate::queue::endpoints::EndpointGroup;
 use crate::{AGREEMENT, AdminApi, Problem, random_id};
-use base::clock::now_ms;
 use config::Config;
 use config::stored::{SECRET_KEYS, SettingName, SettingValues};
 use connectors::settings::without_secrets;
-use model::access::TokenDetails;
-use model::cluster::Confirmation;
-use model::page::ListPage;
-use model::settings::{EndpointTest, SavedSetting, SettingDetails, SettingEdit};
 use node::escrow::Requester;
 use node::queue::endpoint::send_test;
+use runtime::clock::now_ms;
+use schema::access::TokenDetails;
+use schema::cluster::Confirmation;
+use schema::page::ListPage;
+use schema::settings::{EndpointTest, SavedSetting, SettingDetails, SettingEdit};
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Admin: list, put, remove, test_endpoint;

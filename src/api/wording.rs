@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use base::text::grouped;
+use runtime::text::grouped;
 
 /// Phrases without an error code that are stored, or shared with operators, and their wording in an alert.
 const ALERT_PHRASES: [(&str, &str); 8] = [
@@ -23,7 +23,7 @@ pub(crate) fn alert_reason(reason: String) -> String {
 
 /// A number with its noun: `1 unit`, `3,399 units`.
 pub(crate) fn counted(number: impl Display, noun: &str) -> String {
-    base::text::counted(grouped(number), noun)
+    runtime::text::counted(grouped(number), noun)
 }
 
 /// A part with its total: `1,200 of 3,399`.

@@ -6,7 +6,7 @@ use super::ask::fetch;
 use super::output::{Rows, line, print_warning, show, show_found, table};
 use super::{CommandError, NodeAddress};
 use client::calls;
-use model::credentials::AccessEntry;
+use schema::credentials::AccessEntry;
 
 #[derive(Args)]
 pub(super) struct AccessArgs {

@@ -7,9 +7,9 @@ use serde::de::DeserializeOwned;
 
 use super::output::{LongList, Rows};
 use super::{CommandError, NodeAddress};
-use base::http::Authorities;
 use client::{ApiCall, ApiClient, ApiResponse, ClientError};
-use model::page::{ListPage, PAGE_MAX, Paging};
+use runtime::http::Authorities;
+use schema::page::{ListPage, PAGE_MAX, Paging};
 
 /// How often a request without an answer is sent, and the pause before the next try.
 const TRIES: u32 = 6;

@@ -8,7 +8,7 @@ use super::ask::{fetch, fetch_with_timeout};
 use super::output::{Rows, line, show, show_found, table};
 use super::{CommandError, NodeAddress};
 use client::calls;
-use model::attention::{AttentionItem, AttentionList, AttentionQuery, HideRequest, UnhideRequest};
+use schema::attention::{AttentionItem, AttentionList, AttentionQuery, HideRequest, UnhideRequest};
 
 /// How long a node waits for a mail server or a chat.
 const SEND_TIMEOUT: Duration = Duration::from_secs(15);

@@ -10,9 +10,9 @@ use super::ask::{fetch, fetch_all};
 use super::attention::item_lines;
 use super::output::{Rows, line, progress, show};
 use super::{CommandError, NodeAddress};
-use base::text::counted;
 use client::{ApiResponse, calls};
-use model::audits::{AuditDetails, AuditFinding, AuditOverview, AuditQuery, AuditStatus};
+use runtime::text::counted;
+use schema::audits::{AuditDetails, AuditFinding, AuditOverview, AuditQuery, AuditStatus};
 
 /// The time between two requests for the progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(300);

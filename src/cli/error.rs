@@ -6,8 +6,8 @@ use std::process::ExitCode;
 use serde_json::{Value, json};
 
 use super::{Output, logging};
-use base::terminal::print_error;
 use client::ClientError;
+use runtime::terminal::print_error;
 
 /// The reason why a command failed.
 pub(super) enum CommandError {

@@ -13,10 +13,10 @@ use tracing_subscriber::fmt::format::{Format, Writer, debug_fn};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
-use base::clock;
-use base::terminal::{harmless, print_error};
 use config::{LOG_FILTER, LogConfig, LogFormat};
 use connectors::settings::without_secrets;
+use runtime::clock;
+use runtime::terminal::{harmless, print_error};
 
 /// True if lines are JSON.
 static IS_JSON: AtomicBool = AtomicBool::new(false);

@@ -6,7 +6,7 @@ use clap::CommandFactory as _;
 use clap_complete::Shell;
 
 use super::{Cli, CommandError};
-use base::terminal::print_line;
+use runtime::terminal::print_line;
 
 pub(super) fn completions(shell: Shell) {
     // The library panics if nobody reads what it writes.

@@ -41,10 +41,10 @@ use std::sync::OnceLock;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{ArgMatches, Args, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 
-use base::terminal::{print_error, print_line};
 use error::CommandError;
 pub use help::command;
-use model::{Named, OpenEnum};
+use runtime::terminal::{print_error, print_line};
+use schema::{Named, OpenEnum};
 
 /// Keeps inventory in sync across shops, marketplaces and ERPs.
 #[derive(Parser)]
@@ -300,7 +300,7 @@ fn one_of<T: Named + Send + Sync>() -> impl TypedValueParser<Value = OpenEnum<T>
 fn interpret(matches: &ArgMatches) -> Result<Cli, clap::Error> {
     let cli = Cli::from_arg_matches(matches)?;
     if cli.json && !has_output_format(matches) {
-        base::terminal::encode_lines(|text| serde_json::json!({ "message": text }).to_string());
+        runtime::terminal::encode_lines(|text| serde_json::json!({ "message": text }).to_string());
     }
     Ok(cli)
 }
@@ -386,7 +386,7 @@ async fn run(command: CliCommand) -> Result<(), CommandError> {
 
 /// Runs a simulation on a thread of its own, because it has its own clock and runtime.
 async fn simulate(options: sim::SimOptions) -> Result<(), CommandError> {
-    let run = base::task::blocking(move || sim::run(&options, print_line));
+    let run = runtime::task::blocking(move || sim::run(&options, print_line));
     run.await
         .map_err(|error| CommandError::Operation(error.to_string()))?
         .map_err(CommandError::Operation)

@@ -5,14 +5,14 @@ use clap::{Args, Subcommand};
 use super::ask::{fetch, fetch_all, fetch_at_most};
 use super::output::{Rows, cell, headings, print_warning, show, table};
 use super::{CommandError, NodeAddress, one_of};
-use base::terminal::print_error;
 use client::{ApiResponse, calls};
-use model::OpenEnum;
-use model::orders::{
+use runtime::terminal::print_error;
+use schema::OpenEnum;
+use schema::orders::{
     ClosingOutcome, CountedOrders, OrderClosing, OrderFilters, OrderSort, OrderSummary, OrderWay,
     ReturnRequest,
 };
-use model::page::ListPage;
+use schema::page::ListPage;
 
 /// Most SKUs or orders that one cell or sentence names.
 const NAMED_MAX: usize = 5;

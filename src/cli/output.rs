@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{CommandError, NodeAddress, Output};
-use base::terminal::{print_error, print_line, steers};
+use runtime::terminal::{print_error, print_line, steers};
 
 /// Rows of cells. An empty row ends a table, and the next table has its own column widths.
 pub(super) type Rows = Vec<Vec<String>>;

@@ -8,8 +8,8 @@ use super::ask::{fetch, fetch_all, fetch_at_most, fetch_with_timeout};
 use super::output::{Rows, cell, headings, show, table};
 use super::{CommandError, NodeAddress};
 use client::{ApiCall, ApiResponse, calls};
-use model::page::ListPage;
-use model::queue::{
+use schema::page::ListPage;
+use schema::queue::{
     DELIVERIES_TOPIC, DeadDelivery, DeadLetterFilters, DeadLetterOrder, MessageFilters,
     PauseRequest, Redrive, TopicDetails,
 };

@@ -10,7 +10,7 @@ use super::output::{show, table};
 use super::stock::export;
 use super::{CommandError, NodeAddress, import};
 use client::calls;
-use model::report::ValueQuery;
+use schema::report::ValueQuery;
 
 /// SKUs that run out next.
 const RUNNING_OUT: u64 = 5;

@@ -10,8 +10,8 @@ use clap::Args;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::{CommandError, logging};
-use base::terminal::print_line;
 use config::{Config, Listen};
+use runtime::terminal::print_line;
 use server::{FirstStart, Node, NodeParts};
 
 /// The directory of a node that was started without a config. It also holds its config.
@@ -98,7 +98,7 @@ pub(super) async fn run(
     tracing::info!(id = member.id, region = member.region, public = %node.public,
         admin = %node.admin, peer = member.peer, "listening");
     let running = node.parts();
-    let announcement = base::task::spawn(announce(node.parts(), greeting));
+    let announcement = runtime::task::spawn(announce(node.parts(), greeting));
     let stop = async {
         tokio::select! {
             () = reload_on_hangup(hangups, &path, &running) => {}

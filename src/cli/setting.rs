@@ -7,7 +7,7 @@ use super::output::{Rows, line, show, show_found, table};
 use super::{CommandError, NodeAddress};
 use client::calls;
 use connectors::settings::named_text;
-use model::settings::{SettingDetails, SettingEdit};
+use schema::settings::{SettingDetails, SettingEdit};
 
 #[derive(Args)]
 pub(super) struct SettingArgs {

@@ -6,8 +6,8 @@ use super::ask::{client, fetch};
 use super::output::{Rows, line, show, show_found, table};
 use super::{CommandError, NodeAddress, one_of};
 use client::{ApiCall, calls};
-use model::OpenEnum;
-use model::access::{NewUser, UserDetails, UserEdit, UserInvitation, UserRole};
+use schema::OpenEnum;
+use schema::access::{NewUser, UserDetails, UserEdit, UserInvitation, UserRole};
 
 #[derive(Args)]
 pub(super) struct UserArgs {

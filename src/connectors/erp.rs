@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
-use channels::ParseResult;
-use channels::kits::Kit;
-use channels::poll::PolledRecord;
+use parsing::ParseResult;
+use parsing::kits::Kit;
+use parsing::poll::PolledRecord;
 use serde_json::Value;
 use types::Millis;
 use types::erp::{DeliveryLine, OnHand, RecordMarks};

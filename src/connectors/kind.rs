@@ -8,10 +8,10 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use channels::signature::{Key, Scheme};
-use channels::{Parsed, Verified};
 use futures::future::BoxFuture;
 use http::HeaderMap;
+use parsing::signature::{Key, Scheme};
+use parsing::{Parsed, Verified};
 use serde::de::{self, Deserialize, Deserializer, VariantAccess as _};
 use serde_json::Value;
 use types::Millis;

@@ -42,9 +42,9 @@ pub mod token;
 pub mod walmart;
 pub mod woocommerce;
 
-use channels::{ParseResult, Parsed, Verified};
 use hyper::HeaderMap;
 use hyper::header::HeaderValue;
+use parsing::{ParseResult, Parsed, Verified};
 use sha2::{Digest, Sha256};
 use types::Key;
 use types::fact::Fact;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use channels::managed::{ManagedLevel, ManagedPage};
+use parsing::managed::{ManagedLevel, ManagedPage};
 use tokio::time::sleep;
 use types::limits::CATALOGUE_ENTRIES_MAX;
 

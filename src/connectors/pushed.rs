@@ -120,7 +120,7 @@ impl Pauses {
 /// Parses an answer. If it cannot be parsed, it is unknown what was done.
 pub fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, PushError> {
     let unreadable = |error| PushError::Unknown(format!("the response cannot be read: {error}"));
-    channels::json::read(body).map_err(unreadable)
+    parsing::json::read(body).map_err(unreadable)
 }
 
 /// How long to wait after a failed reading.

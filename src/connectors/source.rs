@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use channels::catalogue::{CataloguePage, ChangedProducts, LookupResult, SkippedPart};
-use channels::poll::{PolledRecord, RecordsPage};
+use parsing::catalogue::{CataloguePage, ChangedProducts, LookupResult, SkippedPart};
+use parsing::poll::{PolledRecord, RecordsPage};
 use types::Millis;
 
 use crate::api::{ApiError, check_page};

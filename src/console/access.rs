@@ -60,7 +60,7 @@ pub(crate) async fn handle(console: Arc<Console>, path: &str, request: Request) 
 
 /// Runs an action to its end, even if the browser leaves. A repetition gets the result of the first time.
 async fn act(mut visit: Visit, view: views::View, body: Body) -> Response {
-    let task = base::task::detached(async move {
+    let task = runtime::task::detached(async move {
         let outcome: Outcome = async {
             if visit.file_name().is_some() {
                 *visit.file.lock() = Some(body);
@@ -90,7 +90,7 @@ async fn read_form(visit: &mut Visit, body: Body) -> Result<(), Rejection> {
     let encoded =
         read(body, if is_viewer { VIEWER_FORM_BYTES_MAX } else { FORM_BYTES_MAX }).await?;
     // The threads of the runtime also serve webhooks.
-    let fields = base::task::blocking(move || form::decode(&encoded)).await;
+    let fields = runtime::task::blocking(move || form::decode(&encoded)).await;
     visit.fields.extend(fields.map_err(|error| Rejection::internal(&error))??);
     Ok(())
 }

@@ -12,11 +12,11 @@ use std::fmt::Display;
 use askama::Values;
 use askama::filters::{Html, Safe, escape};
 
-use base::clock::parse_rfc3339;
-pub(crate) use base::text::grouped;
-use base::text::url_encoded;
-use model::attention::AttentionItem;
-use model::errors::CodedError;
+use runtime::clock::parse_rfc3339;
+pub(crate) use runtime::text::grouped;
+use runtime::text::url_encoded;
+use schema::attention::AttentionItem;
+use schema::errors::CodedError;
 
 /// Characters of a name in a row.
 const SHORT_LEN: usize = 90;
@@ -32,7 +32,7 @@ pub(crate) fn address(path: &str, fields: &[(&str, &str)]) -> String {
 
 /// A number with its noun: `1 order`, `1,250 orders`.
 pub(crate) fn counted(number: impl Display, noun: &str) -> String {
-    base::text::counted(grouped(number), noun)
+    runtime::text::counted(grouped(number), noun)
 }
 
 /// A duration for people: `420 ms`, `2.1 s`, `3.5 h`. It is rounded up, so that "at most" stays true.
@@ -144,7 +144,7 @@ pub(crate) fn worded(
     _: &dyn Values,
     codes: &'filter [CodedError],
 ) -> askama::Result<String> {
-    Ok(model::errors::worded(&text.to_string(), codes))
+    Ok(schema::errors::worded(&text.to_string(), codes))
 }
 
 /// `{{ reason|labelled }}`: an error or a fix, with labels in place of setting keys.
@@ -218,8 +218,8 @@ mod tests {
     use askama::Template;
 
     use crate::filters;
-    use model::attention::AttentionItem;
-    use model::conditions::Code;
+    use schema::attention::AttentionItem;
+    use schema::conditions::Code;
 
     #[derive(Template)]
     #[template(ext = "html", source = "{{ name|text }} {{ units|n }} {{ name|q }}")]

@@ -17,9 +17,9 @@ use crate::reply::Rejection;
 use crate::sessions::{SESSION_MS, Session};
 use crate::visit::{ApiAccess, header};
 use crate::{Console, HOME, access};
-use base::clock::now_ms;
 use client::calls;
-use model::access::{NewSession, SessionRequest, TokenDetails};
+use runtime::clock::now_ms;
+use schema::access::{NewSession, SessionRequest, TokenDetails};
 
 /// Most bytes of the form that signs in.
 const SIGN_IN_BYTES_MAX: usize = 8 << 10;

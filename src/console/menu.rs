@@ -2,7 +2,7 @@
 //!
 //! The menu grants nothing. The API checks each call, and a page that the menu omits keeps its address.
 
-use model::access::{TokenDetails, TokenScope, UserRole};
+use schema::access::{TokenDetails, TokenScope, UserRole};
 
 /// The people who see a link.
 #[derive(Clone, Copy)]

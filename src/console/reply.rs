@@ -11,9 +11,9 @@ use crate::filters::{self, sentence};
 use crate::menu::{self, MenuLink};
 use crate::visit::{Visit, header};
 use crate::wording::labelled;
-use model::access::TokenDetails;
-use model::errors::worded;
-use model::problem::{InputError, ProblemParameters, RequestOption};
+use schema::access::TokenDetails;
+use schema::errors::worded;
+use schema::problem::{InputError, ProblemParameters, RequestOption};
 
 /// The result of a view.
 pub(crate) type Outcome = Result<Reply, Rejection>;
@@ -148,7 +148,7 @@ impl Rejection {
             _ if parameters.errors.is_empty() => sentence(detail),
             _ => parameters.errors.iter().map(error).collect::<Vec<_>>().join("\n"),
         };
-        let options = parameters.options.iter().filter_map(model::OpenEnum::known).collect();
+        let options = parameters.options.iter().filter_map(schema::OpenEnum::known).collect();
         Self { options, ..Self::with(status, text) }
     }
 

@@ -23,11 +23,11 @@ use crate::form::{self, Field};
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::sessions::Session;
 use crate::{Console, HOME, access};
-use base::http::Caller;
 use client::{ApiCall, ApiRequest};
-use model::access::{TokenDetails, TokenScope};
-use model::errors::{CodedError, ErrorCode, worded};
-use model::problem::ProblemParameters;
+use runtime::http::Caller;
+use schema::access::{TokenDetails, TokenScope};
+use schema::errors::{CodedError, ErrorCode, worded};
+use schema::problem::ProblemParameters;
 
 /// Most bytes of a file. The command line takes larger ones.
 const FILE_BYTES_MAX: usize = 256 << 20;
@@ -89,7 +89,7 @@ impl ApiAccess {
             request = request.header("idempotency-key", key);
         }
         if let Some(key) = &self.change_key {
-            request = request.header(model::changes::CHANGE_KEY, key);
+            request = request.header(schema::changes::CHANGE_KEY, key);
         }
         if let Some(caller) = self.caller.clone() {
             request = request.extension(caller);
@@ -222,7 +222,7 @@ impl Visit {
 
     /// A suggestion for a reference, from the browser's time.
     pub(crate) fn new_reference(&self, prefix: &str) -> String {
-        let now = i64::try_from(base::clock::now_ms()).unwrap_or_default();
+        let now = i64::try_from(runtime::clock::now_ms()).unwrap_or_default();
         let zone = jiff::tz::TimeZone::get(self.zone()).unwrap_or(jiff::tz::TimeZone::UTC);
         let now = jiff::Timestamp::from_millisecond(now).unwrap_or_default().to_zoned(zone);
         format!("{prefix}-{}", now.strftime("%y%m%d-%H%M%S"))

@@ -53,7 +53,7 @@ pub(crate) fn plain(text: &str) -> String {
 
 /// Like [`plain`], with labels in place of setting keys.
 pub(crate) fn labelled(text: &str) -> String {
-    model::labels::labelled(&plain(text))
+    schema::labels::labelled(&plain(text))
 }
 
 /// The text with a capital first letter.

@@ -3,9 +3,9 @@
 use serde_json::json;
 
 use crate::wording::labelled;
-use model::Named as _;
-use model::conditions::Code;
-use model::errors::{CodedError, decode, decode_each, worded, worded_each};
+use schema::Named as _;
+use schema::conditions::Code;
+use schema::errors::{CodedError, decode, decode_each, worded, worded_each};
 use types::errors::{self, ErrorCode};
 
 /// Words an error from its codes alone.
@@ -84,7 +84,7 @@ fn several_errors_keep_their_order_and_context() {
 // The table does not write these texts, so they could change without it.
 #[test]
 fn errors_of_connections_have_codes() {
-    assert_eq!(decode(&base::http::untrusted_ca("expired"))[0].code, ErrorCode::CaUntrusted);
+    assert_eq!(decode(&runtime::http::untrusted_ca("expired"))[0].code, ErrorCode::CaUntrusted);
     assert_eq!(
         shown(&std::io::Error::from_raw_os_error(2).to_string()),
         "No such file or directory"

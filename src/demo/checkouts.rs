@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use base::clock::machine_ms;
 use marketplace::{ShopKind, SimulatedShop};
+use runtime::clock::machine_ms;
 use serde_json::{Value, json};
 use testkit::checkout::{PairedCheckout, hold};
 use tokio::time::Instant;

@@ -36,12 +36,12 @@ use serde_json::json;
 use tokio::time::MissedTickBehavior;
 
 use alarms::FalseAlarms;
-use base::terminal::{StopSignals, print_line};
 use busy::LatenessMeter;
 use drama::Drama;
 use nodes::Nodes;
 use offers::Offers;
 use page::DemoPage;
+use runtime::terminal::{StopSignals, print_line};
 use shops::DemoShops;
 use story::Story;
 use visitor::{Influence, VisitorMovements};

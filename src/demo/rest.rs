@@ -15,7 +15,7 @@ use super::offers::Offers;
 use super::shops::DemoShops;
 use super::visitor::Influence;
 use super::{books, supplier, verdict};
-use base::terminal::print_line;
+use runtime::terminal::print_line;
 
 /// The longest wait, usually, and on a busy machine or with late webhooks.
 const MOST: Duration = Duration::from_secs(150);

@@ -9,7 +9,7 @@ use super::nodes::Nodes;
 use super::offers::Offers;
 use super::shops::DemoShops;
 use super::summary::Screen;
-use base::terminal::print_line;
+use runtime::terminal::print_line;
 
 /// Without a terminal: seconds between two reports.
 const PLAIN_EVERY_S: u64 = 10;
@@ -28,7 +28,7 @@ pub(super) struct Story {
 
 impl Story {
     pub(super) fn new(has_details: bool) -> Self {
-        let is_terminal = base::terminal::can_redraw();
+        let is_terminal = runtime::terminal::can_redraw();
         Self {
             began: Instant::now(),
             screen: has_details.then(|| Screen::new(is_terminal)),

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::nodes::Nodes;
 use super::shops::{DemoShops, ShopTally};
-use base::terminal::{harmless, print_line};
+use runtime::terminal::{harmless, print_line};
 
 /// Without a terminal: seconds between two lines.
 const PLAIN_EVERY: u64 = 5;

@@ -10,7 +10,7 @@ use super::nodes::Nodes;
 use super::offers::{KindOfOffers, Offers};
 use super::shops::DemoShops;
 use super::visitor::Influence;
-use base::terminal::print_line;
+use runtime::terminal::print_line;
 use testkit::Node;
 
 /// How long it tries to compare all replicas at the same index.

@@ -7,8 +7,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use base::task::blocking;
-use channels::personal;
+use parsing::personal;
+use runtime::task::blocking;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use state::channel::erasures::Erasures;

@@ -11,11 +11,11 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::Backoff;
-use base::clock::rfc3339;
-use base::task::blocking;
 use cluster::durable::DbError;
 use cluster::{Member, Role};
+use runtime::Backoff;
+use runtime::clock::rfc3339;
+use runtime::task::blocking;
 use state::Command;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};

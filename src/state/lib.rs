@@ -27,9 +27,9 @@
 //! | --- | --- |
 //! | `state` | [`State`]; passes each command to its rule, and runs deferred jobs |
 //! | [`rules`] | the rules, by area |
-//! | `stored`, `types` | records, commands and replies |
+//! | `records` | the stored records, commands and replies |
 //! | [`queue`] | topics and consumer groups |
-//! | `primitives` | collections, amounts and limits |
+//! | `types` | facts, settings, collections and limits |
 //!
 //! This crate re-exports the others, so the node and the API need only this one.
 #![no_std]

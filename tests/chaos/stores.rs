@@ -236,7 +236,7 @@ async fn shown_wrongly<'a>(
 
 /// Prints the recent pushes for a SKU and its ledger lines, for the person who investigates a failure.
 pub(crate) async fn tell(stores: &[&Shop], sku: &str, node: &Node) {
-    let time = |ms: i64| base::clock::rfc3339(ms.try_into().unwrap());
+    let time = |ms: i64| runtime::clock::rfc3339(ms.try_into().unwrap());
     let pushes = stores.iter().flat_map(|store| {
         let pushes = store.pushes().into_iter().filter(|push| push.sku == sku);
         pushes.map(|push| format!("{} {}: {push:?}", time(push.at_ms), store.name()))

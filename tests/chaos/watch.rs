@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use base::clock;
 use bytes::Bytes;
+use runtime::clock;
 use serde_json::Value;
 use testkit::TOKEN;
 use testkit::http::{Doors, Http};

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use base::clock::machine_ms;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use marketplace::SimulatedShop;
 use marketplace::connect::shop_listing;
+use runtime::clock::machine_ms;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 

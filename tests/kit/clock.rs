@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use base::clock::{now_ms, parse_rfc3339};
+use runtime::clock::{now_ms, parse_rfc3339};
 
 use super::skip::{needs, skipped};
 use super::{Node, until_true};

@@ -2,13 +2,13 @@
 
 use std::sync::LazyLock;
 
-use base::clock;
 use bytes::Bytes;
 use marketplace::Restock;
 use marketplace::shopify::payload::{
     LineItem, OrderPayload, ProductVariant, RefundLine, RefundPayload,
 };
 use marketplace::shopify::sign;
+use runtime::clock;
 
 use super::http::{Answer, Door, Http};
 use super::{CHANNEL, SECRET};

@@ -1,6 +1,6 @@
 //! The body that each kind of channel sends for a sale, as text. So a test can insert values that no library writes.
 
-use base::clock;
+use runtime::clock;
 
 use super::senders::{Sender, named};
 

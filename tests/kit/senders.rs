@@ -1,12 +1,12 @@
 //! A sender for each way of signing: its channel in a node's config, and requests as it would send them. The
 //! signatures are written from the definitions of the schemes, independently of the code that verifies them.
 
-use base::clock;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use marketplace::hex;
+use runtime::clock;
 use sha2::{Digest as _, Sha256};
 
 use super::http::{Answer, Http};

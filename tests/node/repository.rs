@@ -119,7 +119,7 @@ fn connectors_and_clients_do_not_depend_on_the_rules() {
     let tree = String::from_utf8(cargo.current_dir(ROOT).output().unwrap().stdout).unwrap();
     assert!(tree.contains("stockraft-connectors"), "{tree}");
     // The rules and the dispatch use this crate too.
-    assert!(!tree.contains("stockraft-stored"), "{tree}");
+    assert!(!tree.contains("stockraft-records"), "{tree}");
 }
 
 /// A parser that is fuzzed with other versions of its dependencies is not the parser that ships.

@@ -35,7 +35,7 @@ const SIGNATURES: Test =
 pub(crate) static BUGS: &[Bug] = &[
     Bug {
         breaks: "a repeated delivery is applied once",
-        file: "src/state/primitives/collections/dedup.rs",
+        file: "src/state/types/collections/dedup.rs",
         right: "self.get(key)",
         wrong: "self.get(key).filter(|seen| seen.body != *body)",
         caught_by: state("scripts::deliveries::origins"),

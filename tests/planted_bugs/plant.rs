@@ -129,7 +129,7 @@ fn build(workspace: &Path) -> BTreeMap<(&'static str, &'static str), PathBuf> {
     let mut args = vec!["test", "--workspace", "--offline", "--no-run"];
     args.push("--message-format=json-render-diagnostics");
     // Optimising the state takes longer than these tests, which end at their first failure.
-    let levels = ["state", "rules", "stored", "types", "queue"]
+    let levels = ["state", "rules", "records", "types", "queue"]
         .map(|name| format!("--config=profile.dev.package.stockraft-{name}.opt-level=0"));
     args.extend(levels.iter().map(String::as_str));
     args.extend(tests.iter().flat_map(|(_, file)| ["--test", *file]));

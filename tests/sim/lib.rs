@@ -41,10 +41,10 @@ use state::channel::Definition;
 use state::command::SkuSettings;
 use tokio::time::{sleep, sleep_until};
 
-use base::task;
 use config::Config;
 use faults::{Kinds, RunCounts};
 use market::shop::Market;
+use runtime::task;
 use world::{BrokenInvariant, NODES, Sim};
 
 pub use offers::judge_baseline;
@@ -188,7 +188,7 @@ fn in_virtual_time<T>(run: impl AsyncFnOnce() -> T) -> Result<(T, Duration), Str
 fn processor_time() -> Duration {
     let told = std::fs::read_to_string("/proc/thread-self/schedstat").ok();
     let nanoseconds = told.and_then(|told| told.split_whitespace().next()?.parse().ok());
-    let of_day = || Duration::from_millis(base::clock::now_ms());
+    let of_day = || Duration::from_millis(runtime::clock::now_ms());
     nanoseconds.map_or_else(of_day, Duration::from_nanos)
 }
 

@@ -8,7 +8,7 @@ use super::faults::{FaultKind, PLANNED};
 use super::node::{self, Death};
 use super::world::{NODES, Sim, World};
 use crate::actors::customers;
-use base::task;
+use runtime::task;
 
 const MINUTE: u64 = 60_000;
 const HOUR: u64 = 60 * MINUTE;

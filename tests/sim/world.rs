@@ -17,8 +17,8 @@ use crate::check::jobs::Jobs;
 use crate::check::prompt::Clear;
 use crate::market::shop::Market;
 use crate::node::consensus::SimLog;
-use base::task;
 use config::Config;
+use runtime::task;
 
 /// True time at the start, in milliseconds since the Unix epoch.
 const BEGIN_MS: u64 = 1_900_000_000_000;

@@ -8,8 +8,8 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use base::clock::{now_ms, rfc3339};
 use futures::future::BoxFuture;
+use runtime::clock::{now_ms, rfc3339};
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::Notify;
 use tracing_subscriber::EnvFilter;
@@ -57,7 +57,7 @@ pub(crate) fn run<T: Send + 'static>(task: BoxFuture<'static, T>) -> T {
 }
 
 fn set_wall_clocks(time_ms: u64) {
-    base::clock::simulate(time_ms);
+    runtime::clock::simulate(time_ms);
     marketplace::clock::simulate(time_ms.cast_signed());
 }
 

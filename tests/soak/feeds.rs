@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use base::clock::{now_ms, rfc3339};
 use oracle::{Millis, Units};
+use runtime::clock::{now_ms, rfc3339};
 
 use crate::plan::MINUTE;
 

@@ -4,12 +4,12 @@
 
 use std::time::Duration;
 
-use base::clock::now_ms;
 use futures::future::{join, join_all};
 use marketplace::ShopKind::{Amazon, Ebay, Shopify, Walmart, WooCommerce};
 use marketplace::walmart::ShippedUnits;
 use marketplace::{ShopError, ShopFaults, ShopItem, ShopKind, SimulatedShop};
 use oracle::{Millis, Units};
+use runtime::clock::now_ms;
 
 use crate::merchant::{Answer, LOOK_INTERVAL, Merchant};
 use crate::plan::{MINUTE, Setup};

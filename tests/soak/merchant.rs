@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use base::clock::{now_ms, rfc3339};
 use marketplace::SimulatedShop;
 use marketplace::connect::shop_settings;
 use oracle::{Millis, Units};
+use runtime::clock::{now_ms, rfc3339};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use testkit::http::Http;

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::clock::now_ms;
 use marketplace::{ShopKind, SimulatedShop};
 use oracle::{
     Judge, JudgedItem, Millis, SellingChannel, SharingPolicy, StockEvent, Units, Verdict, Webhook,
 };
+use runtime::clock::now_ms;
 
 use crate::feeds::{CORRECTED_WITHIN, OverwrittenSales};
 use crate::incidents;

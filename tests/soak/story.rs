@@ -3,9 +3,9 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use base::clock::{now_ms, rfc3339};
 use marketplace::{ShopItem, ShopKind, SimulatedShop};
 use oracle::{Millis, Units};
+use runtime::clock::{now_ms, rfc3339};
 use serde_json::Value;
 
 use crate::merchant::Merchant;

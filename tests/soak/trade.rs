@@ -5,10 +5,10 @@ use std::collections::BinaryHeap;
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
 
-use base::clock::now_ms;
 use marketplace::random::Random;
 use marketplace::{Outage, ShopKind, SimulatedShop};
 use oracle::{Millis, Units, Verdict};
+use runtime::clock::now_ms;
 
 use crate::merchant::{LOOK_INTERVAL, Merchant};
 use crate::offers::Offers;

@@ -9,9 +9,9 @@ use state::{Data, Millis};
 use super::invitations;
 use crate::AdminApi;
 use crate::cluster::joining::id_of;
-use base::clock::{now_ms, rfc3339};
-use model::Named as _;
-use model::credentials::{AccessEntry, AccessKind};
+use runtime::clock::{now_ms, rfc3339};
+use schema::Named as _;
+use schema::credentials::{AccessEntry, AccessKind};
 
 /// A credential, with the facts that its own area has.
 struct Credential {

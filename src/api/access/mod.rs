@@ -27,12 +27,12 @@ use crate::http::extract::{Json, Path};
 use crate::http::route::{Route, routes};
 use crate::http::view;
 use crate::{AdminApi, Api, Problem};
-use model::access::TokenDetails;
-use model::cluster::Confirmation;
-use model::credentials::AccessEntry;
-use model::page::ListPage;
 use node::escrow::Requester;
 use node::replica::Shared;
+use schema::access::TokenDetails;
+use schema::cluster::Confirmation;
+use schema::credentials::AccessEntry;
+use schema::page::ListPage;
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Admin: list, revoke;

@@ -14,8 +14,8 @@ use tokio::sync::watch;
 use crate::AdminApi;
 use crate::http::access::scopes;
 use config::{AdminToken, Scope};
-use model::access::TokenDetails;
 use node::replica::{SealedSettingsByName, Shared};
+use schema::access::TokenDetails;
 
 /// The longest wait for the leader before a node judges a token by its own replica.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);

@@ -7,7 +7,7 @@ use state::Millis;
 use state::people::{AccessRequest, CredentialId};
 
 use crate::{AdminApi, Problem};
-use base::clock::now_ms;
+use runtime::clock::now_ms;
 
 /// The uses on this node that are not committed yet.
 #[derive(Default)]

@@ -11,7 +11,7 @@ use state::{Command, Data, NodeId};
 
 use super::{faults, reports};
 use crate::AdminApi;
-use model::conditions::{Code, Condition};
+use schema::conditions::{Code, Condition};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long channels stay cut off after the nodes have changed. A new poller or a restarted node reports its fault meanwhile.

@@ -10,11 +10,11 @@ use crate::AdminApi;
 use crate::channels::drifts;
 use crate::http::view;
 use crate::stock::search::holds;
-use model::changes::ChangeDetails;
-use model::channels::DriftDetails;
-use model::stock::{StockCondition, StockDetails};
 use node::replica::Frozen;
 use outbound::message::DigestSection;
+use schema::changes::ChangeDetails;
+use schema::channels::DriftDetails;
+use schema::stock::{StockCondition, StockDetails};
 
 /// Products or changes that a section names.
 const NAMED_MAX: usize = 50;

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use state::limits::DAY_MS;
 
 use crate::AdminApi;
-use base::clock::now_ms;
 use config::Config;
+use runtime::clock::now_ms;
 
 /// The file in `data_dir` that keeps the samples across restarts.
 const FILE: &str = "disk-space.json";
@@ -39,7 +39,7 @@ pub(super) async fn watch(admin: &AdminApi) {
     let mut stores = false;
     loop {
         let config = Arc::clone(&admin.config);
-        if let Ok(mut all) = base::task::blocking(move || forecast(&config, stores)).await {
+        if let Ok(mut all) = runtime::task::blocking(move || forecast(&config, stores)).await {
             let mut warned = admin.attention.0.filling_disks.lock();
             all.retain(|dir, days| {
                 *days < if warned.contains_key(dir) { ALL_CLEAR_DAYS } else { WARNING_DAYS }

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::wording::counted;
-use model::conditions::Condition;
+use schema::conditions::Condition;
 use state::Data;
 
 use super::findings::Findings;

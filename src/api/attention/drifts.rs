@@ -12,8 +12,8 @@ use super::findings::Findings;
 use super::items::{examples, named, product};
 use super::shops::second_writer_at;
 use crate::channels::drifts::{details, needs_attention};
-use model::channels::DriftDetails;
-use model::conditions::{Code, Condition};
+use schema::channels::DriftDetails;
+use schema::conditions::{Code, Condition};
 
 /// Drifts that the list describes besides its items.
 const NEWEST_MAX: usize = 5;

@@ -14,9 +14,9 @@ use state::{Command, Data, Millis};
 
 use super::{cut_off, local, reports};
 use crate::AdminApi;
-use base::clock::now_ms;
-use model::conditions::folds::CALL_FAULTS;
-use model::conditions::{Code, Condition};
+use runtime::clock::now_ms;
+use schema::conditions::folds::CALL_FAULTS;
+use schema::conditions::{Code, Condition};
 
 /// The time between two looks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

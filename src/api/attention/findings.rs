@@ -7,11 +7,11 @@ use state::{Data, Millis};
 
 use super::folding::{FailureTimes, FixKey, Folding};
 use super::items::{self, group};
-use base::clock::{now_ms, rfc3339};
-use model::attention::{AttentionItem, AttentionKind, AttentionList, ConditionCount, Hiding};
-use model::conditions::folds::CALL_FAULTS;
-use model::conditions::{Code, Condition, Severity};
-use model::{Named as _, OpenEnum};
+use runtime::clock::{now_ms, rfc3339};
+use schema::attention::{AttentionItem, AttentionKind, AttentionList, ConditionCount, Hiding};
+use schema::conditions::folds::CALL_FAULTS;
+use schema::conditions::{Code, Condition, Severity};
+use schema::{Named as _, OpenEnum};
 
 /// The conditions of one code.
 #[derive(Default)]

@@ -1,4 +1,4 @@
-//! Applies the [tables of folds](model::conditions::folds) to the items of a list.
+//! Applies the [tables of folds](schema::conditions::folds) to the items of a list.
 //!
 //! A folded item keeps its code and its group, so programs still find it. It gets the severity `info`, and `part_of`.
 
@@ -11,10 +11,10 @@ use state::limits::{DAY_MS, MINUTE_MS};
 use state::notices::attention::NodeErrorSubject;
 
 use crate::{AdminApi, audits};
-use base::clock::{now_ms, parse_rfc3339};
-use model::attention::{AttentionItem, AttentionKind};
-use model::conditions::folds::{FOLDS, OUTAGE, SHARED_OBSTACLES};
-use model::conditions::{Code, Condition, Severity};
+use runtime::clock::{now_ms, parse_rfc3339};
+use schema::attention::{AttentionItem, AttentionKind};
+use schema::conditions::folds::{FOLDS, OUTAGE, SHARED_OBSTACLES};
+use schema::conditions::{Code, Condition, Severity};
 
 /// The time between two looks for outages.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -207,8 +207,8 @@ impl Folding {
 
 #[cfg(test)]
 mod tests {
-    use model::Named as _;
-    use model::attention::AttentionList;
+    use schema::Named as _;
+    use schema::attention::AttentionList;
     use state::Data;
     use state::notices::attention::HiddenUntil;
 

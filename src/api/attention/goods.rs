@@ -16,7 +16,7 @@ use crate::stock::documents::is_overdue;
 use crate::stock::scan::prefetched;
 use crate::wording::counted;
 use crate::{changes, feeds};
-use model::conditions::Condition;
+use schema::conditions::Condition;
 
 /// The newest changes among which one that broke off is looked for.
 const CHANGES_MAX: usize = 1_000;
@@ -45,7 +45,7 @@ pub(super) fn list(found: &mut Findings, data: &Data, warehouses: &Warehouses) {
 
 fn feed(found: &mut Findings, name: &str, feed: &StockFeed) {
     let condition = if let Some(held) = &feed.held {
-        Condition::feed_held(name, base::clock::rfc3339(held.at))
+        Condition::feed_held(name, runtime::clock::rfc3339(held.at))
             .since(held.at)
             .reason(held.reason.clone())
     } else if let Some(reason) = feeds::last_error(name, feed) {

@@ -13,8 +13,8 @@ use super::folding::has_same_fix;
 use super::{ITEMS_MAX, items};
 use crate::http::extract::{Json, RequestBody};
 use crate::{AdminApi, Problem};
-use base::clock::{now_ms, rfc3339};
-use model::attention::{AttentionItem, AttentionKind, HideRequest, Hiding, UnhideRequest};
+use runtime::clock::{now_ms, rfc3339};
+use schema::attention::{AttentionItem, AttentionKind, HideRequest, Hiding, UnhideRequest};
 
 const SNOOZE_MS_MAX: Millis = 90 * DAY_MS;
 /// The time between two looks for entries that hide nothing.
@@ -162,7 +162,7 @@ impl UnusedEntries {
 
 #[cfg(test)]
 mod tests {
-    use model::conditions::Condition;
+    use schema::conditions::Condition;
     use state::Data;
 
     use super::super::findings::Findings;

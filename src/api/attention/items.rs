@@ -6,11 +6,11 @@ use state::links::catalogue::CatalogueEntry;
 use state::notices::attention::ItemKey;
 
 use crate::wording::alert_reason;
-use base::clock::rfc3339;
-use model::Named as _;
-use model::attention::{AttentionGroup, AttentionItem, AttentionKind};
-use model::conditions::{Code, Condition, Subject, short_id};
-use model::errors::{decode, decode_optional};
+use runtime::clock::rfc3339;
+use schema::Named as _;
+use schema::attention::{AttentionGroup, AttentionItem, AttentionKind};
+use schema::conditions::{Code, Condition, Subject, short_id};
+use schema::errors::{decode, decode_optional};
 
 /// Characters of a foreign name, and of a reason or a parameter, that an item repeats.
 const NAME_LEN_MAX: usize = 80;
@@ -188,7 +188,7 @@ fn isolated(line: String) -> String {
 
 #[cfg(test)]
 mod tests {
-    use model::conditions::template::fill;
+    use schema::conditions::template::fill;
 
     use super::*;
 
@@ -224,7 +224,7 @@ mod tests {
     #[test]
     fn the_command_line_names_the_setting() {
         let item = item(Condition::polls_limited("shop"));
-        assert!(item.cure.contains(model::labels::label("poll.every").unwrap()));
+        assert!(item.cure.contains(schema::labels::label("poll.every").unwrap()));
         assert!(item.advice().contains("`poll.every`") && item.note().contains("`poll.every`"));
     }
 

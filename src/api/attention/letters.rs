@@ -7,7 +7,7 @@ use state::{Data, Id, Millis, State};
 
 use super::findings::Findings;
 use super::items::{self, EXAMPLES_MAX, examples, named};
-use model::conditions::{Condition, short_id};
+use schema::conditions::{Condition, short_id};
 use state::order::OrderId;
 
 /// Some dead letters of one channel.

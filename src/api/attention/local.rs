@@ -16,11 +16,11 @@ use super::items::{hash, named, product};
 use super::servers::{LAG_MAX, server};
 use crate::AdminApi;
 use crate::cluster::health::{self, Obstacle, ObstacleCause};
-use base::clock::{now_ms, rfc3339};
-use model::conditions::{Code, Condition, Severity};
 use node::handover::signals::Handover;
 use node::metrics::damage::{DamageReport, StoreKind};
 use node::metrics::notes::{ChannelWork, ListingNote, Note, NoteKind, StuckCause};
+use runtime::clock::{now_ms, rfc3339};
+use schema::conditions::{Code, Condition, Severity};
 
 /// The time of a sync and the free disk that give a warning. `deploy/monitoring/alerts.yml` has the same.
 const SYNC_SLOW_MS: u128 = 250;
@@ -141,7 +141,7 @@ fn of_clock(admin: &AdminApi, server: &str) -> Option<Condition> {
         return Some(Condition::clock_jumped(server, format!("{size} {direction}")));
     }
     let cluster_ms = admin.read().state().data().now;
-    let ahead_ms = cluster_ms.saturating_sub(base::clock::read().ok()?);
+    let ahead_ms = cluster_ms.saturating_sub(runtime::clock::read().ok()?);
     (ahead_ms > state::limits::CLOCKS_APART_MS)
         .then(|| Condition::cluster_time_ahead(server, rounded(ahead_ms)))
 }

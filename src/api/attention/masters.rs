@@ -8,7 +8,7 @@ use state::{Data, Id, State};
 
 use super::findings::Findings;
 use super::items::{examples, product};
-use model::conditions::Condition;
+use schema::conditions::Condition;
 
 /// The SKU of each affected level, by ERP.
 type Levels<'a> = BTreeMap<Id, Vec<&'a Id>>;

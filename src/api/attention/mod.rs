@@ -1,7 +1,7 @@
 //! `/v1/attention`: everything that waits for a person.
 //!
 //! This module alone decides what is wrong. The console, the command line, the notes of a channel, `doctor`, mail, chat
-//! and the gauges only show its list of [conditions](model::conditions). The list is derived from this node's replica and
+//! and the gauges only show its list of [conditions](schema::conditions). The list is derived from this node's replica and
 //! asks no other node, so it is there without a majority.
 //!
 //! | module | holds |
@@ -52,8 +52,8 @@ use crate::{AdminApi, Problem, audits};
 pub(crate) use cut_off::{channel_faults, channels_lacking_orders};
 pub(crate) use drifts::drift_condition;
 use findings::Findings;
-use model::attention::{AttentionItem, AttentionList, AttentionQuery, TestMessage};
 pub(crate) use notify::try_mail;
+use schema::attention::{AttentionItem, AttentionList, AttentionQuery, TestMessage};
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: notices::list, list;

@@ -5,8 +5,8 @@ use axum::extract::State;
 use crate::http::extract::{Json, Query};
 use crate::http::view;
 use crate::{AdminApi, Problem};
-use model::page::{ListPage, Paging};
 use node::queue::notice::OperatorNotice;
+use schema::page::{ListPage, Paging};
 use state::notices::{Notice, NoticeEvent};
 
 /// Returns true for the notice of a shortfall whose SKU still awaits its first count.

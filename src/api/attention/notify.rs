@@ -17,14 +17,14 @@ use tokio_util::sync::CancellationToken;
 use super::ITEMS_MAX;
 use super::items::hash;
 use crate::{AdminApi, Problem};
-use base::Backoff;
-use base::clock::{now_ms, rfc3339};
 use config::{ChatConfig, MailConfig, NotifyConfig};
-use model::attention::{AttentionItem, AttentionKind, AttentionList, RecipientDetails};
-use model::conditions::Code;
-use model::errors::decode_optional;
 use outbound::message::Message;
 use outbound::{chat, mail};
+use runtime::Backoff;
+use runtime::clock::{now_ms, rfc3339};
+use schema::attention::{AttentionItem, AttentionKind, AttentionList, RecipientDetails};
+use schema::conditions::Code;
+use schema::errors::decode_optional;
 
 /// The bounds of the time between two looks at the list.
 const CHECK_INTERVAL_MS_MIN: Millis = 250;

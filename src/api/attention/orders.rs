@@ -11,7 +11,7 @@ use state::{Data, Millis, State};
 use super::findings::Findings;
 use super::items::{examples, named, product};
 use crate::stock::preorders::open_orders;
-use model::conditions::{Code, Condition};
+use schema::conditions::{Code, Condition};
 
 /// The days after which an open order waits for a person.
 const OPEN_DAYS_MAX: u64 = 14;

@@ -13,10 +13,10 @@ use super::items::{self, examples, named, product};
 use super::orders::order_name;
 use crate::AdminApi;
 use crate::stock::shortfalls::{order_line, traced};
-use base::clock::parse_rfc3339;
-use model::attention::AttentionItem;
-use model::conditions::{Code, Condition};
 use node::replica::history::{History, HistoryError};
+use runtime::clock::parse_rfc3339;
+use schema::attention::AttentionItem;
+use schema::conditions::{Code, Condition};
 use state::order::OrderId;
 
 /// Covered oversells that are listed, and the movements that are read for each.

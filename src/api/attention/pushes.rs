@@ -12,7 +12,7 @@ use state::{Data, Millis};
 use super::items::{examples, product};
 use super::shops::ShopCheck;
 use crate::AdminApi;
-use model::conditions::{Code, Condition};
+use schema::conditions::{Code, Condition};
 use state::sync::DueListings;
 
 /// How long a push may be overdue, and a shop may confirm nothing, before the shop counts as stuck.

@@ -2,9 +2,9 @@
 
 use state::notices::attention::{NodeErrorCode, NodeErrorSubject, ReportedError, shortened};
 
-use model::attention::AttentionKind;
-use model::conditions::{Code, Condition, Severity};
-use model::{Named as _, OpenEnum};
+use schema::attention::AttentionKind;
+use schema::conditions::{Code, Condition, Severity};
+use schema::{Named as _, OpenEnum};
 
 /// The stored form of a condition.
 pub(super) fn stored(condition: &Condition) -> ReportedError {

@@ -10,8 +10,8 @@ use super::findings::Findings;
 use super::items::named;
 use crate::AdminApi;
 use crate::cluster::{members::of_other_release, rotation};
-use model::attention::RecipientDetails;
-use model::conditions::Condition;
+use schema::attention::RecipientDetails;
+use schema::conditions::Condition;
 
 /// Log entries that a member may lack.
 pub(super) const LAG_MAX: u64 = 1_000;

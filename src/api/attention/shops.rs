@@ -17,9 +17,9 @@ use super::items::{self, examples, named};
 use super::{faults, local, pushes};
 use crate::AdminApi;
 use crate::channels::{checkout, erp};
-use base::clock::rfc3339;
-use model::attention::AttentionKind;
-use model::conditions::{Code, Condition};
+use runtime::clock::rfc3339;
+use schema::attention::AttentionKind;
+use schema::conditions::{Code, Condition};
 use state::links::names::ItemId;
 
 /// Listings that sell at 0 and are counted for one condition.

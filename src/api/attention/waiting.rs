@@ -9,7 +9,7 @@ use state::{Data, Id, Millis};
 
 use super::findings::Findings;
 use super::items::product;
-use model::conditions::Condition;
+use schema::conditions::Condition;
 
 /// How long units may wait for a poll.
 const POLL_PATIENCE_MS: Millis = 20 * MINUTE_MS;

@@ -10,8 +10,8 @@ use super::masters::DoubtedMaster;
 use super::overview::AuditView;
 use crate::attention::findings::Findings;
 use crate::attention::items::{named, product};
-use model::audits::AuditStatus;
-use model::conditions::{Code, Condition};
+use schema::audits::AuditStatus;
+use schema::conditions::{Code, Condition};
 use state::links::names::ItemId;
 
 /// How long a quantity may wait for an order before a person must look: twice the longest time that a channel takes to list one.

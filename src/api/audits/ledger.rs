@@ -21,9 +21,9 @@ use super::feeds;
 use super::overview::EVERY_MS;
 use crate::stock::shortfalls::order_line;
 use crate::{AdminApi, Problem};
-use base::clock::now_ms;
 use node::poll::audit::{awaits_masters, due_at};
 use node::replica::history::{History, HistoryError};
+use runtime::clock::now_ms;
 use tokio::time::Instant;
 
 /// How often the leader checks whether an audit is due.
@@ -122,7 +122,7 @@ async fn collect_findings(admin: &AdminApi) -> Result<Findings, Problem> {
         let open: Vec<u64> = replica.state().order_index().ranks(OrderSet::Open, None).collect();
         (replica.state().data().clone(), open, replica.history())
     };
-    let found = base::task::blocking(move || -> Result<Findings, HistoryError> {
+    let found = runtime::task::blocking(move || -> Result<Findings, HistoryError> {
         let mut findings = compare(&data, &open, &history)?;
         findings.extend(compare_with_masters(&data, &history)?);
         Ok(findings)

@@ -14,7 +14,7 @@ use super::withheld;
 use crate::attention::channel_faults;
 use crate::attention::items::named;
 use crate::{AdminApi, feeds};
-use model::conditions::{Code, Condition};
+use schema::conditions::{Code, Condition};
 
 /// The differing levels whose listings are counted one by one. Beyond that, no listing counts as verified.
 pub(super) const TRACED_MAX: usize = 1_000;

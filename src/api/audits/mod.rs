@@ -25,9 +25,9 @@ use crate::http::extract::{Json, Query};
 use crate::http::route::{Route, routes};
 use crate::http::view;
 use crate::{AdminApi, Problem};
-use model::audits::{AuditFinding, AuditOverview, AuditQuery, AuditStatus};
-use model::page::{ListPage, Paging};
 use overview::{AuditView, overview, views};
+use schema::audits::{AuditFinding, AuditOverview, AuditQuery, AuditStatus};
+use schema::page::{ListPage, Paging};
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: list, findings;

@@ -11,13 +11,13 @@ use state::{Id, Millis, State};
 use super::masters::{self, DoubtedMaster};
 use crate::AdminApi;
 use crate::attention::channels_lacking_orders;
-use base::clock::{now_ms, rfc3339};
-use base::text::grouped;
-use model::audits::{
-    AuditDetails, AuditOverview, AuditProgress, AuditStatus, AuditStep, Verification,
-};
 use node::metrics::AuditCounts;
 use node::poll::audit::due_at;
+use runtime::clock::{now_ms, rfc3339};
+use runtime::text::grouped;
+use schema::audits::{
+    AuditDetails, AuditOverview, AuditProgress, AuditStatus, AuditStep, Verification,
+};
 
 /// The time between two audits of the ledger, and of a channel whose settings this node lacks.
 pub(super) const EVERY_MS: Millis = HOUR_MS;

@@ -9,7 +9,7 @@ use state::listing::ListingId;
 
 use super::masters::TRACED_MAX;
 use crate::attention::drift_condition;
-use model::conditions::Condition;
+use schema::conditions::Condition;
 
 /// The listings whose questions keep many units off sale, or the last ones.
 fn questions(data: &Data) -> impl Iterator<Item = &ListingId> {

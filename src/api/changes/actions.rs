@@ -9,8 +9,8 @@ use state::{Command, Key};
 
 use crate::http::propose::requester;
 use crate::{AdminApi, Problem};
-use model::changes::CHANGE_KEY;
 use node::escrow::Requester;
+use schema::changes::CHANGE_KEY;
 
 /// The hash of a change key. Each token has its own keys.
 pub(super) fn hashed(token: Option<&str>, key: &str) -> Key {

@@ -21,7 +21,7 @@ use state::{Command, Key};
 use super::operations;
 use crate::http::route::Route;
 use crate::{AdminApi, Problem};
-use model::changes::DryRun;
+use schema::changes::DryRun;
 
 /// The longest wait of a response for its note. Some operations succeed without a leader.
 const NOTE_WAIT: Duration = Duration::from_secs(2);
@@ -88,7 +88,7 @@ fn action_name(verb: &str, object: &str) -> ActionName {
 
 /// Commits a note. Its action has succeeded, so a failure is only logged.
 async fn commit_note(admin: AdminApi, token: Option<String>, key: Key, note: ActionRequest) {
-    let task = base::task::spawn(async move {
+    let task = runtime::task::spawn(async move {
         let request = ApiRequest::Action(key, note);
         if let Err(problem) = admin.commit_action(token.as_deref(), request).await {
             tracing::warn!(?problem, "an action could not be added to the list of changes");

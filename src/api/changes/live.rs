@@ -21,10 +21,10 @@ use crate::http::view::count;
 use crate::imports::run::{begun, patiently};
 use crate::wording::{counted, part_of};
 use crate::{AdminApi, Problem};
-use base::clock::rfc3339;
-use base::text::grouped;
-use model::changes::DryRun;
-use model::manage::{ListingDifference, LiveChannel, LivePreview};
+use runtime::clock::rfc3339;
+use runtime::text::grouped;
+use schema::changes::DryRun;
+use schema::manage::{ListingDifference, LiveChannel, LivePreview};
 
 /// Quantities in one command.
 const CHUNK_ROWS: usize = 1_000;
@@ -183,7 +183,7 @@ async fn go_live(
     if dry_run {
         return Ok(Some((None, preview)));
     }
-    admin.activate(model::cluster::Activation::default()).await?;
+    admin.activate(schema::cluster::Activation::default()).await?;
     let header = ChangeHeader {
         kind: ChangeKind::Live,
         name: name.into(),
@@ -196,7 +196,7 @@ async fn go_live(
         ..ChangeHeader::default()
     };
     // The change goes on to its end, even if the client leaves.
-    let done = base::task::detached(carry_out(admin.clone(), header, quantities, token)).await;
+    let done = runtime::task::detached(carry_out(admin.clone(), header, quantities, token)).await;
     Ok(Some((done.map_err(|error| Problem::internal(error.to_string()))??, preview)))
 }
 

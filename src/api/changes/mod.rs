@@ -20,13 +20,13 @@ use crate::http::propose::requester;
 use crate::http::route::{Route, routes};
 use crate::http::view;
 use crate::stock::documents::transit::may_return_units;
-use base::clock::{now_ms, rfc3339};
-use model::access::{TokenDetails, TokenScope};
-use model::changes::{
+use runtime::clock::{now_ms, rfc3339};
+use schema::access::{TokenDetails, TokenScope};
+use schema::changes::{
     ChangeDetails, ChangeStatus, ChangeType, DryRun, NoUndo, UndoDetails, Undone,
 };
-use model::errors::decode_each;
-use model::page::{ListPage, Paging};
+use schema::errors::decode_each;
+use schema::page::{ListPage, Paging};
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: list, get;
@@ -242,7 +242,7 @@ pub(super) async fn undo(
     if !asker.may_undo(&change) {
         return Err(Problem::forbidden("this needs the scope write".into()));
     }
-    if let Some(reason) = change.no_undo.as_ref().and_then(model::OpenEnum::known)
+    if let Some(reason) = change.no_undo.as_ref().and_then(schema::OpenEnum::known)
         && reason != NoUndo::Displaced
     {
         let text = format!("change {} cannot be undone. {}", change.id, reason.advice());

@@ -18,12 +18,12 @@ use crate::stock::documents::transit::RehearsedChange;
 use crate::stock::location_kinds::master_warning;
 use crate::wording::{counted, part_of, signed};
 use crate::{AdminApi, Problem};
-use base::clock::now_ms;
-use base::text::grouped;
-use model::changes::{
+use node::replica::history::History;
+use runtime::clock::now_ms;
+use runtime::text::grouped;
+use schema::changes::{
     ChannelEffect, FieldDifference, LevelDifference, ListingEffect, NewName, Preview,
 };
-use node::replica::history::History;
 
 /// New names, and differences, that a preview lists.
 pub(super) const LISTED_MAX: usize = 10;

@@ -16,9 +16,9 @@ use utoipa::ToSchema;
 use crate::http::extract::{Json, Path, Query, RequestBody};
 use crate::wording::part_of;
 use crate::{AdminApi, Problem, imports, orders};
-use base::text::grouped;
-use model::changes::{DryRun, Preview};
-use model::manage::{ChannelRemoval, RemovalProgress};
+use runtime::text::grouped;
+use schema::changes::{DryRun, Preview};
+use schema::manage::{ChannelRemoval, RemovalProgress};
 
 /// Most listings that are compared with their buffers for one response.
 const SCANNED_MAX: usize = 100_000;
@@ -325,7 +325,7 @@ async fn begin_removal(admin: &AdminApi, channel: &str, abandon: bool) -> Result
     }
     let removed = admin.check_channel(channel).is_err();
     // The tokens go with the channel. Until then its pushes share them.
-    base::task::detached(super::connect::unsubscribe(if removed { copies } else { subscribed }));
+    runtime::task::detached(super::connect::unsubscribe(if removed { copies } else { subscribed }));
     Ok(())
 }
 

@@ -15,14 +15,14 @@ use crate::http::extract::{Json, Path, Query, RequestBody};
 use crate::http::view;
 use crate::stock::skus::prefixed_id;
 use crate::{AdminApi, Problem};
-use base::clock::rfc3339;
-use model::OpenEnum;
-use model::catalogue::{
+use runtime::clock::rfc3339;
+use schema::OpenEnum;
+use schema::catalogue::{
     BackorderAnswer, BackorderIntent, CatalogueDetails, CatalogueListing, CatalogueQuery,
     CatalogueSettings, LinkStatus, Linking, StockTracking, Unlinks,
 };
-use model::mapping::SkuListing;
-use model::page::{ListPage, Paging};
+use schema::mapping::SkuListing;
+use schema::page::{ListPage, Paging};
 
 /// Entries of all channels that one page looks at, so that it holds the replica only briefly.
 const SCANNED_MAX: usize = 50_000;

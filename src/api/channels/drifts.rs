@@ -14,12 +14,12 @@ use crate::http::extract::{Json, Path, Query};
 use crate::http::view;
 use crate::stock::location_kinds;
 use crate::{AdminApi, Problem};
-use base::clock::rfc3339;
-use model::channels::{
+use runtime::clock::rfc3339;
+use schema::channels::{
     Decided, DecidedDrifts, DriftDecision, DriftDetails, DriftFilter, DriftsDecision, EditTreatment,
 };
-use model::page::{ListPage, Paging};
-use model::{Named as _, OpenEnum};
+use schema::page::{ListPage, Paging};
+use schema::{Named as _, OpenEnum};
 
 /// Missing units join the question only after their wait for orders.
 const NEWER_DECREASE: &str =

@@ -17,11 +17,11 @@ use super::pushes;
 use crate::http::extract::{Json, Path, Query};
 use crate::http::view;
 use crate::{AdminApi, Problem};
-use base::clock::rfc3339;
-use model::channels::{
+use runtime::clock::rfc3339;
+use schema::channels::{
     ChannelDetails, DifferenceStatus, ErpDetails, ErpPage, ErpPageQuery, StockDifference,
 };
-use model::page::{ListPage, Paging};
+use schema::page::{ListPage, Paging};
 use types::errors;
 
 /// SKUs that one page examines.

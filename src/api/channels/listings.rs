@@ -12,10 +12,10 @@ use crate::http::extract::{Json, Query, RequestBody};
 use crate::http::view::first;
 use crate::stock::skus::{check, spec};
 use crate::{AdminApi, Problem};
-use base::clock::rfc3339;
-use model::mapping::{LinkSource, ListedName, ListingRow, Listings, ListingsQuery, SavedListings};
-use model::page::ListPage;
 use node::replica::Frozen;
+use runtime::clock::rfc3339;
+use schema::mapping::{LinkSource, ListedName, ListingRow, Listings, ListingsQuery, SavedListings};
+use schema::page::ListPage;
 
 /// The SKUs that the channels' own ids stand for, by channel and id.
 #[utoipa::path(get, path = "/v1/listings", operation_id = "list_listings",
@@ -30,7 +30,7 @@ pub(crate) async fn list(
         position.ok_or_else(|| Problem::bad_request("send `next` of the page before").at("cursor"))
     });
     let after: Option<ItemId> = after.transpose()?;
-    let limit = model::page::page_size(limit);
+    let limit = schema::page::page_size(limit);
     let read = move |frozen: &Frozen, _: &_| {
         let names = frozen.data.names.names();
         let of_channel =

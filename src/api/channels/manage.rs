@@ -10,9 +10,9 @@ use crate::http::extract::{Json, Path, RequestBody};
 use crate::stock::locations;
 use crate::{AdminApi, Problem, channels};
 use connectors::settings::CallLimits;
-use model::channels::ChannelDetails;
-use model::manage::{ChannelEdit, CloseRequest, MissingChannels};
 use node::leader::chores::{missing_channel_hint, missing_channels};
+use schema::channels::ChannelDetails;
+use schema::manage::{ChannelEdit, CloseRequest, MissingChannels};
 use types::errors;
 
 impl AdminApi {
@@ -74,7 +74,7 @@ pub(crate) async fn edit(
         milli.ok_or_else(|| wrong("rate: between 0.001 and 1000000 calls a second".into()))
     });
     let rate = rate.transpose()?;
-    channels::check_limits(edit.burst, edit.dedup_window_ms).map_err(wrong)?;
+    parsing::check_limits(edit.burst, edit.dedup_window_ms).map_err(wrong)?;
     let members = admin.raft.status().members;
     if let Some(home) =
         edit.home.filter(|home| members.iter().all(|status| status.member.id != *home))
@@ -89,7 +89,7 @@ pub(crate) async fn edit(
         return Err(wrong("fetches: the config file of this server names no api for it".into()));
     }
     locations::check_sum(&admin, edit.sells_from.as_deref().unwrap_or_default()).await?;
-    let edits = edit.edits.as_ref().map(channels::drifts::mode).transpose()?;
+    let edits = edit.edits.as_ref().map(parsing::drifts::mode).transpose()?;
     redefine(&admin, &name, |definition| {
         if let Some(sum) = &edit.sells_from {
             definition.sells_from.clone_from(sum);

@@ -25,15 +25,15 @@ use super::{AdminApi, Problem};
 use crate::http::extract::{Json, Path, Query, RequestBody};
 use crate::http::route::{Route, routes};
 use crate::stock::locations;
-use base::clock::rfc3339;
 use connectors::ChannelKind;
 use connectors::settings::{CHANNEL_NAME_RULE, is_channel_name};
-use model::attention::AttentionItem;
-use model::channels::{CallRate, ChannelDetails, Defined, PauseReason, Polls, Windows};
-use model::manage::ClosureDetails;
-use model::page::{ListPage, Paging};
 use node::metrics::WrongQuantityTimes;
 use node::replica::Replica;
+use runtime::clock::rfc3339;
+use schema::attention::AttentionItem;
+use schema::channels::{CallRate, ChannelDetails, Defined, PauseReason, Polls, Windows};
+use schema::manage::ClosureDetails;
+use schema::page::{ListPage, Paging};
 use types::errors;
 
 pub(crate) const ROUTES: &[Route] = routes! {

@@ -13,7 +13,7 @@ use crate::stock::skus::prefixed_id;
 use crate::{AdminApi, Problem};
 use connectors::kind::IdOf;
 use connectors::places::ListedPlace;
-use model::channels::{ChannelPlaces, PlaceListed, PlacesQuery};
+use schema::channels::{ChannelPlaces, PlaceListed, PlacesQuery};
 
 /// The settings of a definition that name former default places, the latest first. Only release 0.5 added any.
 const PREVIOUS_KEYS: [&str; 3] = ["former_location_1", "former_location_2", "former_location_3"];

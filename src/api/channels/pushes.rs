@@ -13,13 +13,13 @@ use state::{Command, Data, Id, Millis};
 use crate::channels;
 use crate::http::extract::{Json, Path, Query, RequestBody};
 use crate::{AdminApi, Problem};
-use base::clock::{parse_rfc3339, rfc3339};
-use model::channels::{
+use node::metrics::notes::ListingNote;
+use runtime::clock::{parse_rfc3339, rfc3339};
+use schema::channels::{
     ChannelDetails, PauseRequestBody, PushRequest, PushSwitch, RefusedListing, UnconfirmedPush,
 };
-use model::errors::decode;
-use model::page::{ListPage, Paging};
-use node::metrics::notes::ListingNote;
+use schema::errors::decode;
+use schema::page::{ListPage, Paging};
 
 /// Unconfirmed pushes that a channel lists.
 const UNCONFIRMED_MAX: usize = 20;

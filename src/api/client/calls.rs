@@ -7,55 +7,57 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::{ApiCall, ApiRequest, RawFile};
-use model::access::{
+use schema::access::{
     NewSession, NewUser, SessionRequest, TokenDetails, UserDetails, UserEdit, UserInvitation,
 };
-use model::attention::{AttentionItem, AttentionList, HideRequest, TestMessage, UnhideRequest};
-use model::audits::{AuditFinding, AuditOverview};
-use model::catalogue::{
+use schema::attention::{AttentionItem, AttentionList, HideRequest, TestMessage, UnhideRequest};
+use schema::audits::{AuditFinding, AuditOverview};
+use schema::catalogue::{
     BackorderAnswer, CatalogueDetails, CatalogueListing, CatalogueSettings, Links, Unlinks,
 };
-use model::changes::{
+use schema::changes::{
     ChangeDetails, FileLayout, Imported, IncomingGoods, ReceiptDetails, ReceiptSummary, Undone,
 };
-use model::channel_test::{ChannelRecording, ChannelTest, ChannelTestRequest};
-use model::channels::{
+use schema::channel_test::{ChannelRecording, ChannelTest, ChannelTestRequest};
+use schema::channels::{
     ChannelDetails, ChannelPlaces, Decided, DecidedDrifts, DriftDetails, DriftsDecision, ErpPage,
     PauseRequestBody, PushRequest, PushSwitch, RefusedListing, StockDifference,
 };
-use model::checkout::{CheckoutDetails, CheckoutHold, CheckoutPairing};
-use model::cluster::{
+use schema::checkout::{CheckoutDetails, CheckoutHold, CheckoutPairing};
+use schema::cluster::{
     AddressChange, BackupStatus, CheckVerdict, ClusterStatus, Confirmation, Founding,
     LeadershipTransfer, MemberSpec, NodeHealth, Recovered, Recovery, RemovedMember,
 };
-use model::connect::{
+use schema::connect::{
     ChallengeDetails, ClusterKey, ConnectRequest, ConnectionDetails, ConsentPage, ConsentState,
     KindDetails, OpeningChoice, OpeningDetails, PastedConsent,
 };
-use model::credentials::AccessEntry;
-use model::documents::{DocumentDetails, DocumentLineDetails, DocumentRequest, DocumentResult};
-use model::explain::Explained;
-use model::feeds::{FeedDefinition, FeedDetails, FeedResult};
-use model::joining::{InvitationList, InvitationRequest, JoinRequest, NewInvitation, NodeGrant};
-use model::locations::{LocationDetails, LocationEdit};
-use model::manage::{ChannelEdit, CloseRequest, LiveChannel, MissingChannels, RemovalProgress};
-use model::mapping::{KitDetails, ListedName, MergeRequest, RenameRequest, SkuDefinition};
-use model::movements::{MovementDetails, MovementResults, MovementsRequest};
-use model::orders::{
+use schema::credentials::AccessEntry;
+use schema::documents::{DocumentDetails, DocumentLineDetails, DocumentRequest, DocumentResult};
+use schema::explain::Explained;
+use schema::feeds::{FeedDefinition, FeedDetails, FeedResult};
+use schema::joining::{InvitationList, InvitationRequest, JoinRequest, NewInvitation, NodeGrant};
+use schema::locations::{LocationDetails, LocationEdit};
+use schema::manage::{ChannelEdit, CloseRequest, LiveChannel, MissingChannels, RemovalProgress};
+use schema::mapping::{KitDetails, ListedName, MergeRequest, RenameRequest, SkuDefinition};
+use schema::movements::{MovementDetails, MovementResults, MovementsRequest};
+use schema::orders::{
     OrderClosing, OrderDetails, OrderSummary, OrderWay, ReturnDetails, ReturnRequest,
 };
-use model::page::ListPage;
-use model::queue::{
+use schema::page::ListPage;
+use schema::queue::{
     Concerned, DeadLetterDetails, KeptMessage, PauseRequest, Redrive, TopicDetails,
 };
-use model::reorder::ReorderLine;
-use model::report::{SalesReport, StockTotals, StockValue};
-use model::reservations::{More, ReservationDetails, ReserveRequest, UnitsToSell};
-use model::rotation::{RotationRequest, RotationStatus};
-use model::settings::{EndpointTest, SavedSetting, SettingDetails, SettingEdit};
-use model::stock::{Locations, PreorderQueue, Shortfall, StockDays, StockDetails};
-use model::stocktakes::{NewCounts, NewStocktake, SavedCounts, StocktakeDetails, StocktakeSummary};
-use model::totp::{RecoveryCodes, TotpActivation, TotpRemoval, TotpSetup, TotpStatus};
+use schema::reorder::ReorderLine;
+use schema::report::{SalesReport, StockTotals, StockValue};
+use schema::reservations::{More, ReservationDetails, ReserveRequest, UnitsToSell};
+use schema::rotation::{RotationRequest, RotationStatus};
+use schema::settings::{EndpointTest, SavedSetting, SettingDetails, SettingEdit};
+use schema::stock::{Locations, PreorderQueue, Shortfall, StockDays, StockDetails};
+use schema::stocktakes::{
+    NewCounts, NewStocktake, SavedCounts, StocktakeDetails, StocktakeSummary,
+};
+use schema::totp::{RecoveryCodes, TotpActivation, TotpRemoval, TotpSetup, TotpStatus};
 
 /// One row of the table, for its comparison with the `OpenAPI` document.
 #[derive(Debug)]

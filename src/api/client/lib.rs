@@ -1,7 +1,7 @@
 //! A client of a node's API, for the command line and the console.
 //!
 //! A function of [`calls`] creates an [`ApiCall`]. [`ApiClient::fetch`] sends it over HTTP, and reads the response into a type of
-//! the crate `model`. The console passes the same calls to the API's router. [`ApiClient::call`] sends and returns plain JSON.
+//! the crate `schema`. The console passes the same calls to the API's router. [`ApiClient::call`] sends and returns plain JSON.
 #![forbid(unsafe_code)]
 #![expect(clippy::indexing_slicing, reason = "JSON indexed by name is null where nothing is")]
 
@@ -25,8 +25,8 @@ use hyper::{Method, Request, Response, StatusCode};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use base::clock::now_ms;
-use base::http::{Https, https, retry_after_ms, root};
+use runtime::clock::now_ms;
+use runtime::http::{Https, https, retry_after_ms, root};
 
 pub use decode::read;
 use nodes::Nodes;
@@ -192,7 +192,7 @@ impl ApiClient {
         from: impl Read + Send + 'static,
     ) -> Result<Value, ClientError> {
         let chunks = stream::try_unfold(from, |mut from| async {
-            let read = base::task::blocking(move || {
+            let read = runtime::task::blocking(move || {
                 let mut chunk = vec![0; CHUNK_BYTES];
                 let read = from.read(&mut chunk)?;
                 chunk.truncate(read);
@@ -260,7 +260,7 @@ impl ApiClient {
     fn request(&self, method: Method, path: &str, kind: &str) -> hyper::http::request::Builder {
         let mut request = Request::builder();
         if let Some(key) = &self.change_key {
-            request = request.header(model::changes::CHANGE_KEY, key);
+            request = request.header(schema::changes::CHANGE_KEY, key);
         }
         request
             .method(method)

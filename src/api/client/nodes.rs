@@ -8,7 +8,7 @@ use futures::stream::FuturesOrdered;
 use http_body_util::Full;
 use hyper::{Request, StatusCode};
 
-use base::http::{Https, root};
+use runtime::http::{Https, root};
 
 /// How long a node may take to say whether it is ready.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);

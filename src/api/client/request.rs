@@ -8,7 +8,7 @@ use hyper::Method;
 use serde::Serialize;
 use serde_json::Value;
 
-use base::text::url_encoded;
+use runtime::text::url_encoded;
 
 /// A request whose response is a `T`. The functions of [`calls`](crate::calls) create it.
 ///
@@ -28,7 +28,7 @@ impl<T> ApiCall<T> {
         self.request.query(query).typed()
     }
 
-    /// Reads the response as another type, for a response with several forms or without a type in `model`.
+    /// Reads the response as another type, for a response with several forms or without a type in `schema`.
     pub fn read_as<U>(self) -> ApiCall<U> {
         self.request.typed()
     }

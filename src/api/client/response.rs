@@ -82,8 +82,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use model::OpenEnum;
-    use model::orders::OrderStatus;
+    use schema::OpenEnum;
+    use schema::orders::OrderStatus;
 
     #[derive(Debug, Deserialize, Serialize)]
     #[serde(deny_unknown_fields)]

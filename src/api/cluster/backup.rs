@@ -18,10 +18,10 @@ use crate::http::extract::{Json, Query};
 use crate::http::view::DONE;
 use crate::stock::export;
 use crate::{AdminApi, Problem};
-use base::clock::rfc3339;
-use model::cluster::{Activation, BackupQuery, BackupStatus, Confirmation, RestoreQuery};
 use node::backup::{BackupKeys, BackupLayers};
 use node::credentials::all_sealed;
+use runtime::clock::rfc3339;
+use schema::cluster::{Activation, BackupQuery, BackupStatus, Confirmation, RestoreQuery};
 
 /// The scheduled backups of this node: the newest one, the next one, and the last failure.
 #[utoipa::path(get, path = "/cluster/backup-status", operation_id = "backup_status", tag = "cluster",
@@ -101,7 +101,7 @@ pub(crate) async fn restore(
         Problem::conflict("founding", "somebody founds or restores a cluster here just now".into())
     })?;
     // Run to the end, even if the client disconnects.
-    let restored = base::task::detached(async move {
+    let restored = runtime::task::detached(async move {
         let _turn = turn;
         let chunks = body.into_data_stream().map(|chunk| chunk.map_err(io::Error::other));
         let role = if shadow { RestoreAs::Copy } else { RestoreAs::Successor };
@@ -165,7 +165,7 @@ impl AdminApi {
             id: node::identity::new_id(),
             copy_of: shadow
                 .then(|| members.iter().map(|member| (member.id, member.peer.clone())).collect()),
-            now: base::clock::now_ms(),
+            now: runtime::clock::now_ms(),
             polled: named(|channel| channel.api.is_some() && channel.poll.every().0 > 0),
             shadow: (!shadow).then(|| named(|channel| channel.shadow)),
         }

@@ -7,7 +7,7 @@ use axum::extract::State;
 use crate::http::extract::Json;
 use crate::http::view::DONE;
 use crate::{AdminApi, Problem};
-use model::cluster::Confirmation;
+use schema::cluster::Confirmation;
 
 /// Has this node follow its machine's clock after a jump or a long downtime.
 ///
@@ -17,6 +17,6 @@ use model::cluster::Confirmation;
     responses((status = 200, body = Confirmation)))]
 pub(crate) async fn confirm(State(admin): State<AdminApi>) -> Result<Json<Confirmation>, Problem> {
     let watch = Arc::clone(&admin.clock_watch);
-    base::task::blocking(move || watch.confirm()).await?;
+    runtime::task::blocking(move || watch.confirm()).await?;
     Ok(DONE)
 }

@@ -4,9 +4,9 @@ use axum::extract::State;
 
 use crate::http::extract::Json;
 use crate::{AdminApi, Problem, attention};
-use model::attention::{AttentionItem, AttentionKind, AttentionList};
-use model::cluster::{HealthFinding, MemberSpec, NodeHealth};
-use model::conditions::{Code, Severity};
+use schema::attention::{AttentionItem, AttentionKind, AttentionList};
+use schema::cluster::{HealthFinding, MemberSpec, NodeHealth};
+use schema::conditions::{Code, Severity};
 
 /// Items of each code that are named.
 const ITEMS_MAX: usize = 3;

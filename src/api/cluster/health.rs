@@ -14,8 +14,8 @@ use utoipa::ToSchema;
 use super::members::release_obstacle;
 use crate::{AdminApi, Problem, attention};
 use config::Ack;
-use model::attention::AttentionList;
 use node::metrics::{ConditionCounts, ConditionLabels, Scrape};
+use schema::attention::AttentionList;
 
 /// How long a scrape waits for the list of things that wait for a person.
 const LIST_TIMEOUT: Duration = Duration::from_secs(2);

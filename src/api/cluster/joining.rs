@@ -21,19 +21,19 @@ use crate::http::access;
 use crate::http::extract::{Json, Path, RequestBody};
 use crate::http::view::DONE;
 use crate::{AdminApi, Problem};
-use base::clock::{now_ms, rfc3339};
-use base::http::{Caller, is_loopback};
 use config::Invitation;
 use connectors::key;
 use connectors::settings::is_host;
-use model::Named as _;
-use model::access::TokenDetails;
-use model::cluster::Confirmation;
-use model::joining::{
+use node::tls::authority_of;
+use runtime::clock::{now_ms, rfc3339};
+use runtime::http::{Caller, is_loopback};
+use schema::Named as _;
+use schema::access::TokenDetails;
+use schema::cluster::Confirmation;
+use schema::joining::{
     AuthorityFiles, GrantedToken, InvitationDetails, InvitationList, InvitationRequest,
     JoinRequest, NewInvitation, NodeGrant,
 };
-use node::tls::authority_of;
 
 /// The sections of a config file that a new node does not get, and should have.
 const SHARED_SECTIONS: [&str; 9] =

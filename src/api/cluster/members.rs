@@ -15,13 +15,13 @@ use super::{health, rotation};
 use crate::http::extract::{Json, Path, Query, RequestBody};
 use crate::http::view::DONE;
 use crate::{AGREEMENT, AdminApi, Problem};
-use base::clock::rfc3339;
-use model::cluster::{
+use node::tls::CertificateStatus;
+use runtime::clock::rfc3339;
+use schema::cluster::{
     AddressChange, Addresses, CertificateDetails, ClusterStatus, Confirmation, Founding,
     LeadershipTransfer, MemberSpec, MemberView, NodeRemoval, NodeRole, Recovered, Recovery,
     RemovedMember,
 };
-use node::tls::CertificateStatus;
 
 /// The release of this program, such as `0.6`.
 const RELEASE: &str =
@@ -91,7 +91,7 @@ pub(crate) async fn status(State(admin): State<AdminApi>) -> Result<Json<Cluster
         cluster_id: identity.id.map(hex::encode),
         restored_from: identity.restored_from.map(hex::encode),
         is_copy: identity.copy_of.is_some(),
-        machine_time: Some(rfc3339(base::clock::machine_ms())),
+        machine_time: Some(rfc3339(runtime::clock::machine_ms())),
         role: node_role(status.role).into(),
         leader: status.leader,
         term: status.term,
@@ -147,7 +147,7 @@ pub(crate) async fn init(
         // One at a time, so that a repeated request finds the result of the first one under its key.
         let turn = Arc::clone(&admin.turns.founding).lock_owned().await;
         // Run to the end, even if the client disconnects, since it will retry.
-        let founded = base::task::detached(async move {
+        let founded = runtime::task::detached(async move {
             let _turn = turn;
             let founded = found(&admin, members);
             admin.done_once(&headers, &[b"init", &body.0], founded).await
@@ -321,7 +321,7 @@ pub(crate) async fn recover(
         ));
     }
     // Run to the end, even if the client disconnects.
-    let recovered = base::task::detached(async move {
+    let recovered = runtime::task::detached(async move {
         let _turn = Arc::clone(&admin.turns.founding).lock_owned().await;
         let removed = admin.raft.go_on_alone().await?;
         tracing::warn!(?removed, "this node is the cluster's only member now");

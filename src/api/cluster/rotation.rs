@@ -8,13 +8,13 @@ use state::{Command, Data};
 
 use crate::http::extract::{Json, RequestBody};
 use crate::{AdminApi, Problem};
-use base::clock::rfc3339;
 use config::Config;
-use model::rotation::{
-    AwaitedMember, RotationProgress, RotationRequest, RotationStage, RotationStatus,
-};
 use node::credentials::all_sealed;
 use node::rotation::exposed_to;
+use runtime::clock::rfc3339;
+use schema::rotation::{
+    AwaitedMember, RotationProgress, RotationRequest, RotationStage, RotationStatus,
+};
 
 /// Returns true if a member's disk has a key that protects something.
 pub(super) fn has_keys(config: &Config, data: &Data) -> bool {

@@ -10,7 +10,7 @@ use tokio::sync::Semaphore;
 
 use crate::http::extract::{Json, Query};
 use crate::{AdminApi, Problem};
-use model::cluster::{CheckVerdict, NodeVerdict, VerifyQuery};
+use schema::cluster::{CheckVerdict, NodeVerdict, VerifyQuery};
 
 /// How long to wait for the nodes' reports, in seconds: the default and the maximum.
 const WAIT_S: u64 = 60;

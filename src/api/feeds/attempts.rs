@@ -8,7 +8,7 @@ use state::changes::{FeedAttempts, FeedEvent, StockFeed};
 use state::limits::MINUTE_MS;
 
 use crate::{AdminApi, Problem};
-use base::clock::now_ms;
+use runtime::clock::now_ms;
 
 /// Attempts in a row that may end without an outcome. The first may have met an ordinary restart.
 const ATTEMPTS_MAX: u32 = 2;

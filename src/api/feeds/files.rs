@@ -14,10 +14,10 @@ use state::{Data, Key};
 use crate::imports::run::Import;
 use crate::imports::stock;
 use crate::{AdminApi, Problem};
-use base::clock::{now_ms, parse_rfc3339, rfc3339};
 use connectors::key;
-use model::changes::{ImportQuery, Imported, StockImportQuery};
-use model::feeds::{FeedOutcome, FeedResult};
+use runtime::clock::{now_ms, parse_rfc3339, rfc3339};
+use schema::changes::{ImportQuery, Imported, StockImportQuery};
+use schema::feeds::{FeedOutcome, FeedResult};
 
 /// Compressed bytes of a file that is held. It must fit into one command.
 const HELD_BYTES_MAX: usize = 7 << 20;
@@ -141,7 +141,7 @@ async fn decide(
         .flat_map(|preview| preview.large.clone())
         .collect::<Vec<_>>()
         .join("; ");
-    let packed = base::task::blocking(move || {
+    let packed = runtime::task::blocking(move || {
         let mut encoder = DeflateEncoder::new(Vec::new(), Compression::default());
         encoder.write_all(&bytes).and_then(|()| encoder.finish())
     });
@@ -175,7 +175,7 @@ pub(super) async fn accept(
     feed.settings.is_trusted = true;
     let import = import(admin, name, &feed, dry_run, token).await?;
     let digest = key(&[&packed[..], &held.at.to_be_bytes()].concat());
-    let unpacked = base::task::blocking(move || {
+    let unpacked = runtime::task::blocking(move || {
         let mut bytes = Vec::new();
         DeflateDecoder::new(packed.as_slice()).read_to_end(&mut bytes).map(|_| Bytes::from(bytes))
     });

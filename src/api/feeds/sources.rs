@@ -17,13 +17,13 @@ use super::files::{self, FeedFile};
 use super::{attempts, urls};
 use crate::imports::spool;
 use crate::{AdminApi, Api, Problem};
-use base::clock::{now_ms, rfc3339};
-use base::http::Caller;
-use base::reach::Reach;
-use model::changes::StockImportQuery;
-use model::feeds::FeedOutcome;
 use node::listen::ClientBody;
 use node::webhook::FEEDS;
+use runtime::clock::{now_ms, rfc3339};
+use runtime::http::Caller;
+use runtime::reach::Reach;
+use schema::changes::StockImportQuery;
+use schema::feeds::FeedOutcome;
 
 /// How often the leader looks for a feed that is due.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);

@@ -18,10 +18,10 @@ use super::parameters;
 use crate::access::tokens;
 use crate::people::sessions;
 use crate::{AdminApi, Problem};
-use base::http::Caller;
 use config::{AdminToken, Scope};
-use model::Named as _;
-use model::access::{TokenDetails, TokenScope};
+use runtime::http::Caller;
+use schema::Named as _;
+use schema::access::{TokenDetails, TokenScope};
 
 /// Delay of the response to a wrong token. The connection is closed afterwards. Requests with a valid token are never
 /// delayed, however many wrong ones come.
@@ -60,7 +60,7 @@ pub(crate) async fn failed_login(from: Option<SocketAddr>, path: &str, person: O
         failed.in_window += 1;
         failed.total += 1;
         if failed.in_window <= FAILURES_LOGGED_MAX {
-            let (from, path) = (from.map(tracing::field::display), channels::json::shortened(path));
+            let (from, path) = (from.map(tracing::field::display), parsing::json::shortened(path));
             tracing::warn!(from, path, person, total = failed.total, "a login failed");
         }
     }

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ::channels::json::{AnyJson, VALUES_MAX, check_values};
 use axum::RequestPartsExt as _;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderValue, StatusCode, request::Parts};
 use axum::response::{IntoResponse, Response};
+use parsing::json::{AnyJson, VALUES_MAX, check_values};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;

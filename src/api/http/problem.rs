@@ -3,8 +3,8 @@
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use cluster::ProposeError;
-use model::errors::{CodedError, decode};
-use model::problem::{InputError, ProblemParameters, RequestOption};
+use schema::errors::{CodedError, decode};
+use schema::problem::{InputError, ProblemParameters, RequestOption};
 use serde::Serialize;
 use sheets::Hint;
 use tokio::task::JoinError;

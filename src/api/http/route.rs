@@ -15,7 +15,7 @@ use utoipa_axum::router::UtoipaMethodRouter;
 use crate::AdminApi;
 use crate::changes::history;
 use config::Scope;
-use model::changes::CHANGE_KEY;
+use schema::changes::CHANGE_KEY;
 
 type NamedSchemas = Vec<(String, RefOr<Schema>)>;
 

@@ -19,13 +19,13 @@ use state::{Amount, Data};
 use super::extract::Json;
 use crate::Problem;
 use crate::stock::{location_kinds, off_sale};
-use base::clock::{now_ms, rfc3339};
-use model::cluster::Confirmation;
-use model::locations::LocationType;
-use model::movements::{BookedBy, MovementDetails};
-use model::stock::{AsOf, BlockedReason, BlockedUnits, ListingDetails, StockDetails, UnitsByKind};
 use node::leader::poisson::float;
 use node::replica::history::Hash;
+use runtime::clock::{now_ms, rfc3339};
+use schema::cluster::Confirmation;
+use schema::locations::LocationType;
+use schema::movements::{BookedBy, MovementDetails};
+use schema::stock::{AsOf, BlockedReason, BlockedUnits, ListingDetails, StockDetails, UnitsByKind};
 
 /// Parses the log index and the number in a cursor or an id.
 pub(crate) fn parse_position<T: FromStr>(cursor: &str) -> Result<(u64, T), Problem> {

@@ -20,9 +20,9 @@ use state::{Data, Key, Millis};
 
 use crate::Problem;
 use crate::http::view::count;
-use base::clock::rfc3339;
-use model::changes::NewName;
 use node::replica::history::{History, HistoryError};
+use runtime::clock::rfc3339;
+use schema::changes::NewName;
 
 /// Rows of a piece, so that no command is slow, and the bytes from which one of listings or SKUs ends.
 const CHUNK_ROWS: usize = 1_000;

@@ -7,7 +7,7 @@ use state::links::names::{composed, trimmed};
 use state::{Data, Millis};
 
 use super::chunks::PlannedLevel;
-use base::clock::rfc3339;
+use runtime::clock::rfc3339;
 
 /// The checksum of a row of this cluster's export. A row of another cluster, or one that was copied for another level,
 /// does not match it.

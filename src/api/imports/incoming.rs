@@ -16,11 +16,11 @@ use super::run::Import;
 use crate::http::extract::{Json, Query};
 use crate::http::view;
 use crate::{AdminApi, Problem, changes};
-use model::changes::{
+use schema::changes::{
     ArrivalQuery, ImportQuery, Imported, IncomingGoods, IncomingQuery, ReceiptQuery,
 };
-use model::orders::OrderedProduct;
-use model::page::{ListPage, Paging};
+use schema::orders::OrderedProduct;
+use schema::page::{ListPage, Paging};
 
 /// SKUs that an item of the list names.
 const PRODUCTS_MAX: usize = 50;

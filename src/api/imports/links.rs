@@ -13,7 +13,7 @@ use crate::Problem;
 use crate::channels::catalogue;
 use crate::http::view::nearest;
 use crate::stock::skus;
-use model::catalogue::{Link, Links};
+use schema::catalogue::{Link, Links};
 
 /// A listing and the SKU that it is to have.
 struct Linked {

@@ -14,8 +14,8 @@ use super::upload::Upload;
 use crate::http::extract::{Json, Query};
 use crate::http::view::nearest;
 use crate::{AdminApi, Problem};
-use model::changes::LayoutKind;
-use model::page::{ListPage, PAGE_MAX};
+use schema::changes::LayoutKind;
+use schema::page::{ListPage, PAGE_MAX};
 
 /// Unknown codes for which the nearest SKU is looked for.
 const NEAREST_MAX: u64 = 10;

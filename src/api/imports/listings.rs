@@ -14,8 +14,8 @@ use super::upload::Upload;
 use crate::Problem;
 use crate::http::view::nearest;
 use crate::stock::skus;
-use model::changes::MappingQuery;
-use model::mapping::SkuListing;
+use schema::changes::MappingQuery;
+use schema::mapping::SkuListing;
 use state::links::names::ItemId;
 
 /// The rows so far. All listings of a SKU on a channel are one row of the change: otherwise they would count as one

@@ -45,15 +45,15 @@ use crate::http::extract::{Json, Path, Query};
 use crate::http::route::{Route, routes};
 use crate::http::view;
 use chunks::{Lined, Plan, PlannedLevel, PlannedRows};
-use model::catalogue::Links;
-use model::changes::{
+use run::Import;
+use schema::catalogue::Links;
+use schema::changes::{
     FileLayout, FileQuery, ImportQuery, Imported, LayoutQuery, LocationQuery, MappingQuery,
     ReceiptDetails, ReceiptQuery, ReceiptSummary, StockImportQuery,
 };
-use model::connect::ShopLevel;
-use model::page::{ListPage, Paging};
-use model::{Named as _, OpenEnum};
-use run::Import;
+use schema::connect::ShopLevel;
+use schema::page::{ListPage, Paging};
+use schema::{Named as _, OpenEnum};
 pub use spool::spooled;
 pub use upload::{FILE_BYTES_MAX, WORKBOOK_COMMAND};
 

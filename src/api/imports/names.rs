@@ -9,7 +9,7 @@ use state::limits::{LOCATIONS_MAX, NAME_LEN_MAX};
 
 use crate::Problem;
 use crate::http::view::nearest;
-use model::changes::{LocationQuery, NewName};
+use schema::changes::{LocationQuery, NewName};
 
 /// Digits of the longest barcode.
 const DIGITS_MAX: usize = 14;

@@ -11,8 +11,8 @@ use state::limits::{DAY_MS, HOUR_MS};
 use super::chunks::{Plan, PlannedLevel, PlannedRows, sign_of};
 use crate::http::view::count;
 use crate::wording::counted;
-use base::clock::{now_ms, rfc3339};
 use node::replica::history::{History, HistoryError};
+use runtime::clock::{now_ms, rfc3339};
 
 /// The age of the oldest movement that is looked at, and the most movements.
 const AGE_MS_MAX: u64 = 7 * DAY_MS;

@@ -12,7 +12,7 @@ use super::names::Locations;
 use super::upload::Upload;
 use super::{details, skus, stock};
 use crate::Problem;
-use model::changes::{LocationQuery, StockImportQuery};
+use schema::changes::{LocationQuery, StockImportQuery};
 
 pub(super) fn plan(
     data: &Data,

@@ -16,8 +16,8 @@ use super::upload::Upload;
 use crate::Problem;
 use crate::http::view::{count, nearest};
 use crate::wording::counted;
-use base::clock::rfc3339;
-use model::changes::{
+use runtime::clock::rfc3339;
+use schema::changes::{
     LocationQuery, ReceiptDetails, ReceiptLineDetails, ReceiptQuery, ReceiptSummary,
 };
 

@@ -21,9 +21,9 @@ use crate::changes::preview::Rehearsal;
 use crate::http::view::count;
 use crate::stock::documents::{expected_warning, expecting};
 use crate::{AdminApi, Problem, orders};
-use model::changes::{CountedLevelOrders, FileQuery, ImportQuery, Imported, Preview};
-use model::errors::decode_each;
-use model::page::page_size;
+use schema::changes::{CountedLevelOrders, FileQuery, ImportQuery, Imported, Preview};
+use schema::errors::decode_each;
+use schema::page::page_size;
 
 /// How often a step without a response is proposed, and the pause before the next try. A leader may be elected meanwhile.
 const TRIES: u32 = 6;
@@ -157,7 +157,7 @@ impl Import {
         let (Rehearsed { plan, response, header }, import) = rehearsed.await?;
         let Some(header) = header else { return Ok(response) };
         let done =
-            base::task::detached(async move { import.carry_out(plan, header, response).await });
+            runtime::task::detached(async move { import.carry_out(plan, header, response).await });
         done.await.map_err(|error| Problem::internal(error.to_string()))?
     }
 

@@ -39,10 +39,9 @@ where
 {
     let received = receive(config, &mut body).await;
     if received.is_err() {
-        base::task::spawn(timeout(
-            LINGER,
-            async move { while let Some(Ok(_)) = body.frame().await {} },
-        ));
+        runtime::task::spawn(timeout(LINGER, async move {
+            while let Some(Ok(_)) = body.frame().await {}
+        }));
     }
     received
 }
@@ -75,7 +74,7 @@ where
         }
     }
     let Some(mut file) = file else { return Ok(buffer.into()) };
-    let loaded = base::task::blocking(move || -> io::Result<Bytes> {
+    let loaded = runtime::task::blocking(move || -> io::Result<Bytes> {
         let mut bytes = Vec::new();
         bytes.try_reserve_exact(length)?;
         file.rewind()?;
@@ -91,7 +90,7 @@ where
 async fn append(config: &Config, file: Option<File>, bytes: Vec<u8>) -> Result<File, Problem> {
     let dir = config.node.data_dir.clone();
     let needed = config.ingest.min_free_disk.0.saturating_add(SPARE_BYTES + count(bytes.len()));
-    let written = base::task::blocking(move || -> io::Result<File> {
+    let written = runtime::task::blocking(move || -> io::Result<File> {
         if free_bytes(&dir) < needed {
             return Err(io::ErrorKind::StorageFull.into());
         }

@@ -22,9 +22,9 @@ use super::upload::Upload;
 use crate::Problem;
 use crate::http::view::count;
 use crate::stock::movements;
-use base::clock::{now_ms, rfc3339};
-use model::changes::{LocationQuery, StockImportQuery};
-use model::movements::MovementInput;
+use runtime::clock::{now_ms, rfc3339};
+use schema::changes::{LocationQuery, StockImportQuery};
+use schema::movements::MovementInput;
 
 /// References that a change remembers.
 const REFERENCES_MAX: usize = 16;

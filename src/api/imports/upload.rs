@@ -19,8 +19,8 @@ use tokio::time::timeout;
 use crate::Problem;
 use crate::http::view::count;
 use crate::wording::counted;
-use base::text::grouped;
-use model::changes::{FieldColumn, FileLayout, FileQuery, LayoutKind};
+use runtime::text::grouped;
+use schema::changes::{FieldColumn, FileLayout, FileQuery, LayoutKind};
 
 /// Most bytes of a file, and of the cells of a workbook: a million movements of an export as JSON.
 pub const FILE_BYTES_MAX: usize = 512 << 20;

@@ -9,8 +9,8 @@ use utoipa::openapi::{Content, Object, Ref, RefOr, Required, Schema, Type};
 use crate::changes::operations::takes_change_key;
 use crate::http::access::token_scope;
 use config::Scope;
-use model::Named as _;
 use node::queue::changes::{OrderChanged, StockChanged};
+use schema::Named as _;
 
 const JSON: &str = "application/json";
 const PROBLEM: &str = "application/problem+json";

@@ -142,7 +142,7 @@ fn names_schema(rust: &str, message: &Value) -> bool {
 // A wrong row would be noticed only when somebody uses its command or page.
 #[test]
 fn the_client_agrees_with_the_description() {
-    // The types of these are not in `model`.
+    // The types of these are not in `schema`.
     const OWN_TYPES: [&str; 4] = ["look_up_scans", "get_policies", "put_policies", "list_dead"];
     let api = description();
     for row in client::calls::OPERATIONS {

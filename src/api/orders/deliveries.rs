@@ -21,16 +21,16 @@ use crate::http::view;
 use crate::queue::bodies;
 use crate::queue::dead_letters::{self, PAGE_BYTES_MAX};
 use crate::{AdminApi, Problem};
-use base::clock::rfc3339;
 use connectors::reparse;
-use model::orders::{OrderDetails, OrderLineDetails};
-use model::page::{ListPage, Paging};
-use model::queue::{
-    DELIVERIES_TOPIC, DeadDelivery, DeadLetterFilters, DeadLetterOrder, MessageFilters, Redrive,
-};
 use node::escrow::Requester;
 use node::replica::Frozen;
 use node::replica::history::{Bodies, History};
+use runtime::clock::rfc3339;
+use schema::orders::{OrderDetails, OrderLineDetails};
+use schema::page::{ListPage, Paging};
+use schema::queue::{
+    DELIVERIES_TOPIC, DeadDelivery, DeadLetterFilters, DeadLetterOrder, MessageFilters, Redrive,
+};
 
 /// Dead letters applied again by one command. An order has up to a thousand lines.
 const LETTERS: usize = 50;

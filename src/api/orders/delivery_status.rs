@@ -11,10 +11,10 @@ use utoipa::ToSchema;
 use crate::http::extract::{Json, Path};
 use crate::http::view;
 use crate::{AdminApi, Problem};
-use base::clock::rfc3339;
-use model::movements::MovementDetails;
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
+use runtime::clock::rfc3339;
+use schema::movements::MovementDetails;
 
 /// How far a delivery has come. The time of a step that was not reached is null.
 #[derive(Serialize, ToSchema)]

@@ -15,8 +15,8 @@ use state::{Millis, Packed};
 use crate::Problem;
 use crate::http::view;
 use crate::orders::{numbers, or_unpaid, own_status, stored_skus};
-use model::orders::OrderStatus;
 use node::replica::Frozen;
+use schema::orders::OrderStatus;
 
 /// The times, statuses and words of all orders.
 #[derive(Default)]

@@ -10,10 +10,10 @@ use state::sync::held::ChannelHold;
 use crate::http::extract::{Json, Path, Query};
 use crate::http::view;
 use crate::{AdminApi, Problem};
-use base::clock::rfc3339;
-use model::checkout::{CheckoutHold, CheckoutHoldLine};
-use model::cluster::Confirmation;
-use model::page::{ListPage, Paging};
+use runtime::clock::rfc3339;
+use schema::checkout::{CheckoutHold, CheckoutHoldLine};
+use schema::cluster::Confirmation;
+use schema::page::{ListPage, Paging};
 
 fn details(order: &OrderId, hold: &ChannelHold) -> CheckoutHold {
     let lines = hold.units.iter().map(|(listing, units)| CheckoutHoldLine {

@@ -27,14 +27,14 @@ use crate::http::route::{Route, routes};
 use crate::http::view::{self, each};
 use crate::orders::directory::{Candidate, OrderDirectory, Sought};
 use crate::stock::preorders;
-use base::clock::{now_ms, rfc3339};
-use model::orders::{
+use node::replica::Frozen;
+use runtime::clock::{now_ms, rfc3339};
+use schema::orders::{
     CountedOrder, CountedOrders, OrderClosing, OrderFilters, OrderName, OrderSort, OrderStatus,
     OrderSummary, OrderedProduct,
 };
-use model::page::{ListPage, Paging};
-use model::{Named as _, OpenEnum};
-use node::replica::Frozen;
+use schema::page::{ListPage, Paging};
+use schema::{Named as _, OpenEnum};
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: list, deliveries::order, timeline::get, delivery_status::get, returns::list, holds::list;

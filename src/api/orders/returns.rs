@@ -12,8 +12,8 @@ use super::timeline::named_order;
 use crate::http::extract::{Json, Path};
 use crate::stock::location_kinds::{master, master_warning};
 use crate::{AdminApi, Problem};
-use model::orders::{ReturnDetails, ReturnRequest};
-use model::page::ListPage;
+use schema::orders::{ReturnDetails, ReturnRequest};
+use schema::page::ListPage;
 
 /// The ERP that is the master of the stock from which an order took a SKU.
 fn master_of_goods(data: &Data, order: &Order, sku: &str) -> Option<String> {

@@ -15,11 +15,11 @@ use crate::http::extract::{Json, Path};
 use crate::http::view;
 use crate::stock::preorders;
 use crate::{AdminApi, Problem, orders};
-use base::clock::rfc3339;
-use model::movements::MovementDetails;
-use model::orders::{OrderEvent, OrderWay};
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
+use runtime::clock::rfc3339;
+use schema::movements::MovementDetails;
+use schema::orders::{OrderEvent, OrderWay};
 
 /// Movements of the order's SKUs that are read, newest first. Each costs the reading of a whole log entry.
 const WALKED_MAX: usize = 1_000;

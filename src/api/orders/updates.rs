@@ -8,11 +8,11 @@ use state::limits::HOUR_MS;
 use state::listing::Listing;
 
 use super::delivery_status::{concerned, shown_since};
-use base::clock::rfc3339;
-use model::errors::decode_optional;
-use model::orders::{ToldChannel, UpdateStatus};
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
+use runtime::clock::rfc3339;
+use schema::errors::decode_optional;
+use schema::orders::{ToldChannel, UpdateStatus};
 
 /// Confirmed pushes of all SKUs that are read from the sale on.
 const PUSHES_MAX: usize = 50_000;

@@ -8,8 +8,8 @@ use hyper::header::CONTENT_TYPE;
 use serde_json::{Value, json};
 
 use crate::message::Message;
-use base::http::{https, root};
 use config::{ChatConfig, ChatKind};
+use runtime::http::{https, root};
 
 /// Bytes of a message's lines. Discord refuses more than 2,000 characters.
 const TEXT_LEN_MAX: usize = 1_900;

@@ -8,8 +8,8 @@ use hyper::header::{AUTHORIZATION, HeaderName, LAST_MODIFIED, LOCATION};
 use hyper::{Request, StatusCode, Uri};
 use percent_encoding::percent_decode_str;
 
-use base::http::{Https, root};
-use base::reach::Reach;
+use runtime::http::{Https, root};
+use runtime::reach::Reach;
 
 const REDIRECTS_MAX: usize = 5;
 

@@ -26,7 +26,7 @@ pub async fn send(config: &MailConfig, message: &Message<'_>, id: &str) -> Resul
 fn transport(config: &MailConfig) -> Result<AsyncSmtpTransport<Tokio1Executor>, Failure> {
     let parameters = || -> Result<TlsParameters, Failure> {
         let mut parameters = TlsParameters::builder(config.host().into());
-        for authority in base::http::trusted() {
+        for authority in runtime::http::trusted() {
             parameters =
                 parameters.add_root_certificate(Certificate::from_der(authority.to_vec())?);
         }

@@ -1,12 +1,12 @@
 //! The text of a message.
 
 use config::NotifyConfig;
-use model::attention::{AttentionItem, AttentionList};
-use model::changes::ChangeDetails;
-use model::channels::DriftDetails;
-use model::errors::worded;
-use model::labels::labelled;
-use model::stock::StockDetails;
+use schema::attention::{AttentionItem, AttentionList};
+use schema::changes::ChangeDetails;
+use schema::channels::DriftDetails;
+use schema::errors::worded;
+use schema::labels::labelled;
+use schema::stock::StockDetails;
 
 /// Items of one kind that a message spells out.
 const ITEMS_MAX: usize = 10;

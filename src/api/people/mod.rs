@@ -19,14 +19,14 @@ use crate::http::route::{Route, routes};
 use crate::http::{access, view};
 use crate::imports::run::patiently;
 use crate::{AdminApi, Problem, random_id};
-use base::clock::{now_ms, rfc3339};
-use base::text::url_encoded;
 use connectors::key;
-use model::OpenEnum;
-use model::access::{NewUser, TokenDetails, UserDetails, UserEdit, UserInvitation, UserRole};
-use model::cluster::Confirmation;
-use model::page::ListPage;
 use node::escrow::Requester;
+use runtime::clock::{now_ms, rfc3339};
+use runtime::text::url_encoded;
+use schema::OpenEnum;
+use schema::access::{NewUser, TokenDetails, UserDetails, UserEdit, UserInvitation, UserRole};
+use schema::cluster::Confirmation;
+use schema::page::ListPage;
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Open: sessions::begin;
@@ -84,7 +84,7 @@ const fn role_of(person: &Person) -> UserRole {
 
 /// Checks the name of a new person. The history must tell it from those of tokens.
 fn check_name(admin: &AdminApi, name: &str) -> Result<(), Problem> {
-    let is_hidden = |letter: char| letter.is_control() || base::terminal::steers(letter);
+    let is_hidden = |letter: char| letter.is_control() || runtime::terminal::steers(letter);
     if name.chars().count() > NAME_CHARS_MAX
         || !name.contains(char::is_alphanumeric)
         || name.contains(is_hidden)

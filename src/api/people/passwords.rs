@@ -11,7 +11,7 @@ use state::links::names::composed;
 use state::people::login;
 
 use crate::Problem;
-use model::access::PASSWORD_LEN_MIN;
+use schema::access::PASSWORD_LEN_MIN;
 
 const PASSWORD_LEN_MAX: usize = 256;
 /// Fewest different characters of a password.
@@ -84,7 +84,7 @@ impl Passwords {
         // Keyboards differ in how they encode accents.
         let password = composed(password).to_string();
         let turn = Arc::clone(&self.turn).lock_owned().await;
-        let done = base::task::blocking(move || {
+        let done = runtime::task::blocking(move || {
             let _turn = turn;
             work(password.as_bytes())
         });

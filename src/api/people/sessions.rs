@@ -12,11 +12,11 @@ use super::{check_name, commit, role_of, totp};
 use crate::http::extract::Json;
 use crate::http::{access, view};
 use crate::{AdminApi, Problem, random_id};
-use base::clock::{now_ms, rfc3339};
-use base::http::Caller;
 use connectors::key;
-use model::access::{NewSession, SessionRequest, TokenDetails, TokenScope};
-use model::cluster::Confirmation;
+use runtime::clock::{now_ms, rfc3339};
+use runtime::http::Caller;
+use schema::access::{NewSession, SessionRequest, TokenDetails, TokenScope};
+use schema::cluster::Confirmation;
 
 /// The beginning of each session's token.
 pub(crate) const PREFIX: &str = "session-";

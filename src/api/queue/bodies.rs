@@ -7,9 +7,9 @@ use state::machine::data::DeadLetter;
 use state::queue::Message;
 
 use crate::Problem;
-use model::queue::MessageFilters;
 use node::queue::notice::body_of;
 use node::replica::history::Bodies;
+use schema::queue::MessageFilters;
 
 /// The key and the body of a message; `None` if the body is gone.
 pub(crate) fn read(
@@ -58,7 +58,7 @@ fn parsed(content: StoredContent, message: &Message) -> (Option<String>, Value) 
 
 /// JSON as it is, anything else as text.
 fn shown(body: &[u8]) -> Value {
-    ::channels::json::read(body)
+    parsing::json::read(body)
         .unwrap_or_else(|_| Value::String(String::from_utf8_lossy(body).into_owned()))
 }
 

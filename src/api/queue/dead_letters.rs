@@ -14,14 +14,14 @@ use crate::http::extract::{Json, Path, Query, RequestBody};
 use crate::http::propose;
 use crate::orders::deliveries;
 use crate::{AdminApi, Problem};
-use base::clock::{now_ms, rfc3339};
-use model::page::{ListPage, Paging};
-use model::queue::{
+use node::queue::client::{message_id, parse_message_id};
+use node::replica::history::History;
+use runtime::clock::{now_ms, rfc3339};
+use schema::page::{ListPage, Paging};
+use schema::queue::{
     Concerned, DELIVERIES_TOPIC, DeadDelivery, DeadLetterDetails, DeadLetterFilters,
     DeadLetterOrder, KeptMessage, MessageFilters, Redrive,
 };
-use node::queue::client::{message_id, parse_message_id};
-use node::replica::history::History;
 
 /// Most messages that one request examines.
 const SCANNED_MAX: usize = 10_000;

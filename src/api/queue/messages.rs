@@ -20,12 +20,12 @@ use utoipa::ToSchema;
 use crate::http::extract::{Json, Path, RequestBody};
 use crate::http::propose;
 use crate::{AdminApi, Problem};
-use base::clock::{now_ms, parse_rfc3339, rfc3339};
-use base::http::Caller;
 use connectors::key;
-use model::OpenEnum;
-use model::queue::{LeaseOutcome, MessagePriority, PublishOutcome};
 use node::queue::client::{NoQueueResponse, lease_id, message_id, parse_lease_id};
+use runtime::clock::{now_ms, parse_rfc3339, rfc3339};
+use runtime::http::Caller;
+use schema::OpenEnum;
+use schema::queue::{LeaseOutcome, MessagePriority, PublishOutcome};
 
 /// The group of workers that name none.
 pub(crate) const GROUP: &str = "default";
@@ -435,7 +435,7 @@ impl AdminApi {
         if is_single {
             return Ok(read());
         }
-        let done = base::task::blocking(read).await;
+        let done = runtime::task::blocking(read).await;
         done.map_err(|error| Problem::internal(error.to_string()))
     }
 

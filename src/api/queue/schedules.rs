@@ -9,9 +9,9 @@ use super::messages::NewMessage;
 use super::topics;
 use crate::http::extract::{Json, Path, RequestBody};
 use crate::{AdminApi, Problem};
-use base::clock::now_ms;
 use config::cron;
-use model::queue::TopicDetails;
+use runtime::clock::now_ms;
+use schema::queue::TopicDetails;
 
 /// The message to publish, and when.
 #[derive(Deserialize, ToSchema)]

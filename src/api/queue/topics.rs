@@ -15,9 +15,9 @@ use super::messages::{unexpected, unknown};
 use crate::http::extract::{Json, Path, Query, RequestBody};
 use crate::http::propose;
 use crate::{AdminApi, Problem};
-use base::clock::{now_ms, parse_rfc3339, rfc3339};
-use model::page::{ListPage, Paging};
-use model::queue::{
+use runtime::clock::{now_ms, parse_rfc3339, rfc3339};
+use schema::page::{ListPage, Paging};
+use schema::queue::{
     Behaviour, Concerned, Depth, GroupDetails, PauseRequest, PerTime, Rates, ScheduleDetails,
     TopicDetails,
 };

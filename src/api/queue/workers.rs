@@ -12,9 +12,9 @@ use crate::access::tokens;
 use crate::http::access;
 use crate::http::extract::{Path, RequestBody};
 use crate::{AdminApi, BODY_BYTES_MAX};
-use base::http::Caller;
-use model::access::TokenScope;
 use node::listen::ClientBody;
+use runtime::http::Caller;
+use schema::access::TokenScope;
 
 /// A request that may be carried out.
 pub(crate) struct WorkRequest {

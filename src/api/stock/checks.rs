@@ -12,8 +12,8 @@ use crate::changes::preview::{HUGE_INCREASE, is_large_fall, is_large_increase};
 use crate::http::view::nearest;
 use crate::imports::names::spelt_like;
 use crate::{AdminApi, Problem};
-use base::text::grouped;
-use model::movements::MovementInput;
+use runtime::text::grouped;
+use schema::movements::MovementInput;
 
 /// The checks of one request.
 #[derive(Default)]

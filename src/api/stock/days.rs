@@ -11,10 +11,10 @@ use crate::http::calendar::{self, Calendar};
 use crate::http::extract::{Json, Path, Query};
 use crate::http::view;
 use crate::{AdminApi, Problem};
-use base::clock::now_ms;
-use model::stock::{DaysQuery, StockDay, StockDays, UnitsByKind};
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
+use runtime::clock::now_ms;
+use schema::stock::{DaysQuery, StockDay, StockDays, UnitsByKind};
 
 const DAYS_DEFAULT: u32 = 30;
 /// Most movements that are read for one response. An open page repeats its request every few seconds.

@@ -6,10 +6,10 @@ use crate::http::extract::{Json, Query};
 use crate::http::view;
 use crate::orders::timeline;
 use crate::{AdminApi, Problem};
-use model::movements::{LedgerPage, LedgerQuery};
-use model::page::page_size;
 use node::replica::Frozen;
 use node::replica::history::History;
+use schema::movements::{LedgerPage, LedgerQuery};
+use schema::page::page_size;
 
 /// The movements of all SKUs, oldest first. Each has the `sku` of its time.
 ///

@@ -10,9 +10,9 @@ use super::skus;
 use crate::http::extract::{Json, Path, Query};
 use crate::http::view;
 use crate::{AdminApi, Problem};
-use model::mapping::{KitDetails, MergeRequest, RenameRequest};
-use model::page::{ListPage, Paging};
-use model::stock::StockDetails;
+use schema::mapping::{KitDetails, MergeRequest, RenameRequest};
+use schema::page::{ListPage, Paging};
+use schema::stock::StockDetails;
 
 impl AdminApi {
     /// The quantities of the SKU that a text names.

@@ -11,12 +11,12 @@ use super::locations;
 use crate::http::extract::{Json, Path, Query};
 use crate::http::view;
 use crate::{AdminApi, Problem};
-use base::clock::rfc3339;
-use model::cluster::Confirmation;
-use model::locations::{
+use runtime::clock::rfc3339;
+use schema::cluster::Confirmation;
+use schema::locations::{
     LocationChoice, LocationDetails, LocationEdit, LocationRole, LocationType, LocationsQuery,
 };
-use model::page::ListPage;
+use schema::page::ListPage;
 
 pub(crate) fn role(data: &Data, location: &str) -> LocationRole {
     let kind = match data.location_kind(location) {

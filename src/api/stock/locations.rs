@@ -10,7 +10,7 @@ use state::{Command, Data};
 
 use crate::http::extract::Json;
 use crate::{AdminApi, Problem};
-use model::stock::Locations;
+use schema::stock::Locations;
 
 /// Known locations that an error names.
 const NAMED_MAX: usize = 20;

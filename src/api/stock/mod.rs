@@ -32,11 +32,11 @@ use crate::http::extract::{Json, Path, Query};
 use crate::http::route::{Route, routes};
 use crate::http::view;
 use crate::orders::timeline;
-use model::movements::MovementDetails;
-use model::page::{ListPage, Paging};
-use model::stock::{Consistency, SkuFilters, StockDetails, StockQuery, UnitsByKind};
 use node::replica::Frozen;
 use node::replica::history::History;
+use schema::movements::MovementDetails;
+use schema::page::{ListPage, Paging};
+use schema::stock::{Consistency, SkuFilters, StockDetails, StockQuery, UnitsByKind};
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: get, list, movements, ledger::list, days::get, reorder::list, export::reorder::export, shortfalls::list,
@@ -163,7 +163,7 @@ fn check_lengths(filters: &SkuFilters) -> Result<(), Problem> {
 
 /// Returns true if only oversold SKUs are requested, and the shortfall of this one has another cause.
 fn is_excused(admin: &AdminApi, filters: &SkuFilters, data: &Data, sku: &str) -> bool {
-    filters.only.as_ref().is_some_and(|only| *only == model::stock::StockCondition::Oversold) && {
+    filters.only.as_ref().is_some_and(|only| *only == schema::stock::StockCondition::Oversold) && {
         let replica = admin.read();
         data.kits.components(sku).is_none() && replica.state().oversold(sku).is_empty()
             || is_short_for_lack_of_count(replica.state(), sku)
@@ -199,7 +199,7 @@ pub(super) async fn list(
 
 /// One page, for which at most `max` SKUs are examined beyond their name.
 fn page(frozen: &Frozen, filters: &SkuFilters, max: usize) -> ListPage<StockDetails> {
-    let (data, limit) = (&frozen.data, model::page::page_size(filters.limit));
+    let (data, limit) = (&frozen.data, schema::page::page_size(filters.limit));
     let after = filters.cursor.as_deref().map(Id::from);
     let (skus, more) = {
         let (begins, all) = (begins_with(filters), takes_all(filters));

@@ -15,10 +15,10 @@ use super::location_kinds::{count_warning, master, master_warning};
 use crate::http::extract::{Json, Query, RequestBody};
 use crate::http::problem::named_field;
 use crate::{AdminApi, Problem, orders};
-use base::clock;
 use connectors::key;
-use model::errors::decode_optional;
-use model::movements::{
+use runtime::clock;
+use schema::errors::decode_optional;
+use schema::movements::{
     MovementInput, MovementResult, MovementResults, MovementStatus, MovementType, MovementsQuery,
     MovementsRequest, RejectionCode,
 };

@@ -6,8 +6,8 @@ use state::listing::{Difference, ListingId, WaitReason};
 use state::stock::Stock;
 use state::{Data, Millis, State};
 
-use base::clock::rfc3339;
-use model::off_sale::{OffSaleReason, OffSaleUnits};
+use runtime::clock::rfc3339;
+use schema::off_sale::{OffSaleReason, OffSaleUnits};
 
 /// SKUs with waiting units that a channel lists.
 const SKUS_MAX: usize = 50;
@@ -147,7 +147,7 @@ mod tests {
         let shown = entries("MUG", "shop", missing(&found).collect());
         let units: Vec<_> = shown.iter().map(|row| (row.units, row.releasable)).collect();
         assert_eq!(units, [(1, None), (2, Some(3)), (4, Some(7)), (8, None)]);
-        assert_eq!(model::off_sale::releases(&shown)["MUG"], rfc3339(30));
+        assert_eq!(schema::off_sale::releases(&shown)["MUG"], rfc3339(30));
     }
 
     // They would show only as reserved, without a reservation.

@@ -10,10 +10,10 @@ use state::stock::escrow::Quotas;
 
 use crate::Problem;
 use crate::http::view;
-use base::clock;
-use model::stock::StockDetails;
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
+use runtime::clock;
+use schema::stock::StockDetails;
 
 /// Most movements that are undone for one response.
 const LINES_MAX: usize = 50_000;

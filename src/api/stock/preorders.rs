@@ -14,10 +14,10 @@ use crate::http::extract::{Json, Query};
 use crate::http::view::each;
 use crate::wording::counted;
 use crate::{AdminApi, Problem};
-use base::clock::rfc3339;
-use model::orders::OrderSummary;
-use model::page::{ListPage, Paging};
-use model::stock::{Preorder, PreorderQueue};
+use runtime::clock::rfc3339;
+use schema::orders::OrderSummary;
+use schema::page::{ListPage, Paging};
+use schema::stock::{Preorder, PreorderQueue};
 
 /// Open orders after which a page ends.
 const PAGE_ORDERS_MAX: usize = 20_000;

@@ -11,11 +11,11 @@ use crate::http::calendar::{self, Calendar};
 use crate::http::extract::{Json, Query};
 use crate::http::view;
 use crate::{AdminApi, Problem};
-use base::clock::now_ms;
-use model::page::{ListPage, page_size};
-use model::reorder::{DAYS_DEFAULT, ReorderLine, ReorderQuery};
 use node::replica::Frozen;
 use node::replica::history::History;
+use runtime::clock::now_ms;
+use schema::page::{ListPage, page_size};
+use schema::reorder::{DAYS_DEFAULT, ReorderLine, ReorderQuery};
 
 /// The pace of a younger listing is uncertain: it has not seen each day of the week.
 const NEW_MS: u64 = 7 * DAY_MS;

@@ -17,13 +17,13 @@ use crate::http::extract::{Json, Path, Query, RequestBody};
 use crate::http::propose;
 use crate::http::view;
 use crate::{AdminApi, Problem};
-use base::clock::rfc3339;
-use model::page::{ListPage, Paging};
-use model::reservations::{
-    More, ReservationDetails, ReservationLine, ReserveRequest, UnitsToReserve, UnitsToSell,
-};
 use node::escrow::{LocalResponse, ReservationChange};
 use node::inbox::InboxError;
+use runtime::clock::rfc3339;
+use schema::page::{ListPage, Paging};
+use schema::reservations::{
+    More, ReservationDetails, ReservationLine, ReserveRequest, UnitsToReserve, UnitsToSell,
+};
 
 /// How long to wait for a leader before it counts as unreachable.
 const REACH: Duration = Duration::from_secs(2);

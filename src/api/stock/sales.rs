@@ -12,10 +12,10 @@ use crate::attention::notices::is_premature;
 use crate::http::extract::Json;
 use crate::http::view;
 use crate::{AdminApi, Problem};
-use base::clock::now_ms;
-use model::report::SalesReport;
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
+use runtime::clock::now_ms;
+use schema::report::SalesReport;
 
 /// The periods of the sales, in hours. The longest whose movements can be read is reported.
 const PERIODS: [u64; 4] = [1, 24, 72, 168];

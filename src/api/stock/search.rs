@@ -8,9 +8,9 @@ use state::{Data, Id};
 
 use crate::Problem;
 use crate::http::view;
-use model::page::{ListPage, page_size};
-use model::stock::{SkuFilters, StockCondition, StockDetails};
 use node::replica::Frozen;
+use schema::page::{ListPage, page_size};
+use schema::stock::{SkuFilters, StockCondition, StockDetails};
 
 /// Stock that lasts fewer days is low, in thousandths.
 const LOW_DAYS: i64 = 14_000;

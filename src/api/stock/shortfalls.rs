@@ -13,11 +13,11 @@ use state::{Amount, Data};
 
 use crate::http::extract::{Json, Query};
 use crate::{AdminApi, Problem};
-use base::clock::rfc3339;
-use model::page::{ListPage, Paging};
-use model::stock::{OwedUnits, Shortfall};
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
+use runtime::clock::rfc3339;
+use schema::page::{ListPage, Paging};
+use schema::stock::{OwedUnits, Shortfall};
 
 /// Movements of one SKU that are read. Units that they do not explain stay untraced.
 const LINES_MAX: usize = 10_000;

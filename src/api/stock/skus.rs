@@ -17,7 +17,7 @@ use utoipa::IntoParams;
 
 use crate::http::extract::{Json, Path, Query};
 use crate::{AdminApi, Problem};
-use model::mapping::{Component, QuotaLimit, SkuDefinition, SkuListing};
+use schema::mapping::{Component, QuotaLimit, SkuDefinition, SkuListing};
 
 fn quota_size(limit: QuotaLimit) -> Result<Size, Problem> {
     match (limit.max, limit.percent) {
@@ -141,7 +141,7 @@ fn current_definition(admin: &AdminApi, sku: &str) -> Option<SkuDefinition> {
 pub(crate) fn components(data: &Data, sku: &str) -> Vec<Component> {
     let components = data.kits.components(sku).into_iter().flatten();
     let component = |(sku, each): &(String, state::Amount)| Component {
-        exact_quantity: if each.is_whole() { None } else { channels::json::number(*each).as_f64() },
+        exact_quantity: if each.is_whole() { None } else { parsing::json::number(*each).as_f64() },
         ..Component::new(sku.clone(), each.ceil())
     };
     components.map(component).collect()

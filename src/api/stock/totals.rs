@@ -10,11 +10,11 @@ use state::skus::SkuSearch;
 use super::{check_lengths, is_excused, search, takes};
 use crate::http::extract::{Json, Query};
 use crate::{AdminApi, Problem};
-use model::export::ExportFilters;
-use model::report::StockTotals;
-use model::stock::SkuFilters;
 use node::replica::Frozen;
 use node::replica::history::History;
+use schema::export::ExportFilters;
+use schema::report::StockTotals;
+use schema::stock::SkuFilters;
 
 /// The number of SKUs that match the filters, and their units.
 #[utoipa::path(get, path = "/v1/report/totals", operation_id = "report_totals", tag = "stock", params(ExportFilters),

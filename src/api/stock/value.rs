@@ -9,10 +9,10 @@ use super::scan::prefetched;
 use crate::http::calendar::Calendar;
 use crate::http::extract::{Json, Query};
 use crate::{AdminApi, Problem};
-use base::clock::now_ms;
-use model::report::{StockValue, ValueQuery};
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
+use runtime::clock::now_ms;
+use schema::report::{StockValue, ValueQuery};
 
 /// Movements that are undone for a past value.
 const LINES_MAX: usize = 10_000_000;

@@ -6,8 +6,8 @@ use crate::cli::ask::{fetch, show_all};
 use crate::cli::output::{Rows, cell, headings};
 use crate::cli::{CommandError, NodeAddress, one_of};
 use client::{ApiResponse, calls};
-use model::OpenEnum;
-use model::catalogue::{BackorderAnswer, BackorderIntent, CatalogueListing, CatalogueQuery};
+use schema::OpenEnum;
+use schema::catalogue::{BackorderAnswer, BackorderIntent, CatalogueListing, CatalogueQuery};
 
 #[derive(Args)]
 #[command(group(ArgGroup::new("listings").args(["ids", "all"])))]

@@ -8,15 +8,15 @@ use crate::cli::ask::{fetch, fetch_all, show_all};
 use crate::cli::import::change::Consent;
 use crate::cli::output::{Rows, cell, headings, progress, show};
 use crate::cli::{CommandError, NodeAddress, import, one_of};
-use base::terminal::print_error;
 use client::{ApiCall, ApiResponse, calls};
-use model::OpenEnum;
-use model::catalogue::{
+use runtime::terminal::print_error;
+use schema::OpenEnum;
+use schema::catalogue::{
     CatalogueDetails, CatalogueListing, CatalogueQuery, CatalogueSettings, Link, Linking, Links,
     Unlinks,
 };
-use model::conditions::Code;
-use model::page::ListPage;
+use schema::conditions::Code;
+use schema::page::ListPage;
 
 /// The pause between two looks at a reading.
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
@@ -137,7 +137,7 @@ pub(super) async fn report_created_skus(target: &NodeAddress, channel: &str, bef
         tokio::time::sleep(POLL_INTERVAL).await;
     }
     if created > 0 {
-        let skus = base::text::counted(created, "SKU");
+        let skus = runtime::text::counted(created, "SKU");
         print_error(&format!("created {skus}: see `stockraft channel listings {channel}`"));
     }
 }
@@ -152,7 +152,7 @@ async fn read(target: &NodeAddress, channel: &str) -> Result<(), CommandError> {
         let reading = condition(Code::CatalogueReading);
         let failure = condition(Code::CatalogueFailing).or(condition(Code::CatalogueUnsupported));
         let (note, is_failed) = (
-            reading.or(failure).map(model::attention::AttentionItem::note),
+            reading.or(failure).map(schema::attention::AttentionItem::note),
             reading.is_none() && failure.is_some(),
         );
         // The note may be that of an earlier reading.

@@ -7,7 +7,7 @@ use crate::cli::import::change::Consent;
 use crate::cli::output::{Rows, cell, headings, show, show_found, table};
 use crate::cli::{CommandError, NodeAddress};
 use client::{ApiResponse, calls};
-use model::channels::{DriftDetails, DriftFilter, DriftsDecision};
+use schema::channels::{DriftDetails, DriftFilter, DriftsDecision};
 
 #[derive(Subcommand)]
 pub(crate) enum DriftCommand {

@@ -8,8 +8,8 @@ use crate::cli::ask::{fetch, fetch_all};
 use crate::cli::output::{progress, show, table};
 use crate::cli::{CommandError, NodeAddress};
 use client::{ApiResponse, calls};
-use model::channels::{ChannelDetails, DifferenceStatus, PushSwitch, StockDifference};
-use model::page::ListPage;
+use schema::channels::{ChannelDetails, DifferenceStatus, PushSwitch, StockDifference};
+use schema::page::ListPage;
 
 /// The pause between two looks at an opening count.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

@@ -9,10 +9,10 @@ use crate::cli::import::change::{Consent, EXTRA_TIMEOUT, confirm};
 use crate::cli::output::{Rows, line, lines, show, table};
 use crate::cli::stock::export::{self, ExportedFormat};
 use crate::cli::{CommandError, NodeAddress, channel};
-use base::terminal::print_error;
 use client::{ApiResponse, calls};
-use model::changes::DryRun;
-use model::manage::{ChannelExportQuery, LiveChannel, LivePreview};
+use runtime::terminal::print_error;
+use schema::changes::DryRun;
+use schema::manage::{ChannelExportQuery, LiveChannel, LivePreview};
 
 #[derive(Args)]
 pub(crate) struct ExportArgs {

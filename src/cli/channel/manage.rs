@@ -10,13 +10,13 @@ use crate::cli::channel::connect::questions::choice;
 use crate::cli::import::change::{Consent, confirm};
 use crate::cli::output::{cell, line, progress, show, table};
 use crate::cli::{CommandError, NodeAddress, channel, one_of};
-use base::terminal::print_error;
 use client::{ApiResponse, ClientError, calls};
-use model::OpenEnum;
-use model::channels::{ChannelDetails, EditTreatment};
-use model::manage::{ChannelEdit, ChannelRemoval, CloseRequest, RemovalProgress};
-use model::orders::ClosingOutcome;
 use node::leader::chores::missing_channel_hint;
+use runtime::terminal::print_error;
+use schema::OpenEnum;
+use schema::channels::{ChannelDetails, EditTreatment};
+use schema::manage::{ChannelEdit, ChannelRemoval, CloseRequest, RemovalProgress};
+use schema::orders::ClosingOutcome;
 
 /// The pause between two looks at a removal.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);

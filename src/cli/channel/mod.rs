@@ -22,14 +22,14 @@ use super::ask::{fetch, fetch_all, show_all};
 use super::output::{Rows, cell, headings, show, table};
 use super::{CommandError, NodeAddress, import};
 use crate::cli::import::change::Consent;
-use base::terminal::print_error;
 use client::{ApiCall, ApiResponse, calls};
-use model::attention::{AttentionItem, AttentionQuery};
-use model::channels::{
+use runtime::terminal::print_error;
+use schema::attention::{AttentionItem, AttentionQuery};
+use schema::channels::{
     ChannelDetails, ChannelPlaces, PauseRequestBody, PlacesQuery, Polls, PushSwitch, RefusedListing,
 };
-use model::conditions::Code;
-use model::mapping::ListingsQuery;
+use schema::conditions::Code;
+use schema::mapping::ListingsQuery;
 
 #[derive(Subcommand)]
 pub(super) enum ChannelCommand {

@@ -6,10 +6,10 @@ use crate::cli::ask::fetch;
 use crate::cli::import::change::Consent;
 use crate::cli::output::{Rows, cell, headings};
 use crate::cli::{CommandError, NodeAddress};
-use base::terminal::print_error;
 use client::calls;
-use model::channels::PushRequest;
-use model::off_sale::{OffSaleUnits, releases};
+use runtime::terminal::print_error;
+use schema::channels::PushRequest;
+use schema::off_sale::{OffSaleUnits, releases};
 
 #[derive(Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
@@ -50,9 +50,9 @@ pub(super) async fn run(args: PushArgs) -> Result<(), CommandError> {
 
 async fn release(args: &PushArgs) -> Result<(), CommandError> {
     let PushArgs { channel, target, .. } = args;
-    let through = args.through.as_deref().map(base::clock::parse_rfc3339).transpose();
+    let through = args.through.as_deref().map(runtime::clock::parse_rfc3339).transpose();
     // Times in the API's format sort as text.
-    let through = through.map_err(CommandError::Usage)?.map(base::clock::rfc3339);
+    let through = through.map_err(CommandError::Usage)?.map(runtime::clock::rfc3339);
     let mut waiting = match &args.sku {
         Some(sku) => fetch(target, calls::get_stock(sku)).await?.off_sale.clone(),
         None => fetch(target, calls::get_channel(channel)).await?.off_sale.clone(),

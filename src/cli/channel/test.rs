@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use base::terminal::print_error;
 use clap::Args;
 use client::{ApiResponse, calls};
-use model::channel_test::{
+use runtime::terminal::print_error;
+use schema::channel_test::{
     ChannelTest, ChannelTestRequest, ChannelTestStep, TestOutcome, TestStage,
 };
 

@@ -14,15 +14,15 @@ use crate::cli::ask::{client, fetch, fetch_all, one_node};
 use crate::cli::output::{cell, progress, show, table};
 use crate::cli::stock::export;
 use crate::cli::{CommandError, NodeAddress, cluster};
-use base::clock::now_ms;
-use base::http::Authorities;
-use base::terminal::{print_error, print_line};
 use client::{ApiResponse, calls};
 use config::{BackupConfig, BackupKey, Config, S3, aws_variable};
-use model::cluster::{BackupQuery, Confirmation, NodeRole, RestoreQuery};
-use model::connect::ClusterKey;
 use node::backup::{self, BackupKeys, BackupName, Guard, S3Bucket};
 use node::credentials::ClusterKeys;
+use runtime::clock::now_ms;
+use runtime::http::Authorities;
+use runtime::terminal::{print_error, print_line};
+use schema::cluster::{BackupQuery, Confirmation, NodeRole, RestoreQuery};
+use schema::connect::ClusterKey;
 
 /// How long a node may take to start a backup.
 const BACKUP_MAX: Duration = Duration::from_secs(10 * 60);
@@ -230,7 +230,7 @@ impl LocalBackup {
     async fn check_recovery_key(&self) -> Result<(), CommandError> {
         let Some(recovery) = &self.keys.recovery else { return Ok(()) };
         let (file, keys, guard) = (self.file.clone(), self.keys.clone(), self.guard());
-        let result = base::task::blocking(move || backup::scan(&file, &keys, &guard)).await;
+        let result = runtime::task::blocking(move || backup::scan(&file, &keys, &guard)).await;
         let Ok(Ok(scanned)) = result else { return Ok(()) };
         if scanned.key_ids.iter().all(|id| recovery.has(*id)) {
             return Ok(());
@@ -304,7 +304,9 @@ pub(crate) async fn check(source: BackupSource) -> Result<(), CommandError> {
         print_line(&format!("{}: it can be restored, as of log index {index}", found.name));
         Ok(())
     };
-    base::task::blocking(check).await.map_err(|error| CommandError::Operation(error.to_string()))?
+    runtime::task::blocking(check)
+        .await
+        .map_err(|error| CommandError::Operation(error.to_string()))?
 }
 
 pub(crate) async fn restore(

@@ -8,9 +8,9 @@ use clap::Subcommand;
 use state::limits::{DAY_MS, SECOND_MS};
 
 use crate::cli::CommandError;
-use base::clock::{now_ms, rfc3339};
-use base::terminal::print_line;
 use node::tls::{Authority, Validity};
+use runtime::clock::{now_ms, rfc3339};
+use runtime::terminal::print_line;
 
 const LIFE_MS_MAX: u64 = 30 * 366 * DAY_MS;
 

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use crate::cli::CommandError;
-use base::clock::now_ms;
-use base::terminal::print_line;
 use config::Config;
 use node::tls::Certificates;
+use runtime::clock::now_ms;
+use runtime::terminal::print_line;
 
 pub(crate) fn run(path: &Path) -> Result<(), CommandError> {
     let config = Config::load(path).map_err(|errors| CommandError::Usage(errors.to_string()))?;

@@ -10,7 +10,7 @@ use crate::cli::ask::{client, member_client};
 use crate::cli::output::{Rows, line, show};
 use crate::cli::{CommandError, NodeAddress};
 use client::{ApiClient, ClientError, calls};
-use model::cluster::{HealthFinding, MemberSpec, NodeHealth};
+use schema::cluster::{HealthFinding, MemberSpec, NodeHealth};
 
 /// How long a node may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(10);

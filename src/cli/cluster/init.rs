@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use crate::cli::ask::{client, fetch, member_client, one_node};
 use crate::cli::{CommandError, NodeAddress};
-use base::terminal::print_error;
 use client::{ApiClient, calls};
-use model::cluster::{Founding, MemberSpec};
+use runtime::terminal::print_error;
+use schema::cluster::{Founding, MemberSpec};
 
 /// The time that a member may take to get ready.
 const READY_TIMEOUT: Duration = Duration::from_secs(30);

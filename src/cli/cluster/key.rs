@@ -8,9 +8,9 @@ use crate::cli::ask::fetch;
 use crate::cli::output::show;
 use crate::cli::stock::export;
 use crate::cli::{CommandError, NodeAddress};
-use base::terminal::{print_error, print_line};
 use client::calls;
-use model::connect::ClusterKey;
+use runtime::terminal::{print_error, print_line};
+use schema::connect::ClusterKey;
 
 fn failed(file: &Path, error: &std::io::Error) -> CommandError {
     CommandError::Operation(format!("{}: {error}", file.display()))

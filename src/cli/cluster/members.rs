@@ -6,10 +6,10 @@ use super::status;
 use crate::cli::ask::fetch;
 use crate::cli::output::{cell, headings, show};
 use crate::cli::{CommandError, NodeAddress};
-use base::terminal::print_error;
 use client::calls;
-use model::cluster::{MemberSpec, NodeRemoval};
-use model::joining::InvitationRequest;
+use runtime::terminal::print_error;
+use schema::cluster::{MemberSpec, NodeRemoval};
+use schema::joining::InvitationRequest;
 
 pub(super) async fn add(target: &NodeAddress, member: &MemberSpec) -> Result<(), CommandError> {
     let (id, call) = (member.id, calls::add_member(member));

@@ -21,7 +21,7 @@ use super::output::{Rows, cell, headings, line, show};
 use super::{CommandError, NodeAddress};
 use crate::cli::cluster::backup::BackupSource;
 use client::{ApiResponse, calls};
-use model::cluster::{
+use schema::cluster::{
     Activation, AddressChange, ClusterStatus, Confirmation, LeadershipTransfer, MemberSpec,
     Recovery, VerifyQuery,
 };

@@ -7,9 +7,9 @@ use clap::Args;
 use crate::cli::ask::{client, fetch, patiently};
 use crate::cli::output::{Rows, line, show};
 use crate::cli::{CommandError, NodeAddress};
-use base::terminal::print_error;
 use client::calls;
-use model::rotation::{RotationRequest, RotationStatus};
+use runtime::terminal::print_error;
+use schema::rotation::{RotationRequest, RotationStatus};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 

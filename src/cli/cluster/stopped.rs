@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use clap::Args;
 
 use crate::cli::CommandError;
-use base::terminal::print_line;
 use config::Config;
+use runtime::terminal::print_line;
 
 #[derive(Args)]
 pub(crate) struct StoppedBackupArgs {
@@ -27,7 +27,7 @@ pub(super) async fn run(args: StoppedBackupArgs) -> Result<(), CommandError> {
     let StoppedBackupArgs { file, config, base, skip } = args;
     let config = Config::load(&config).map_err(|errors| CommandError::Usage(errors.to_string()))?;
     let name = file.display().to_string();
-    let written = base::task::blocking(move || {
+    let written = runtime::task::blocking(move || {
         node::backup::of_stopped_node(&config, &file, base.as_deref(), skip.into_iter().collect())
     });
     let written = written.await.map_err(std::io::Error::other).flatten();

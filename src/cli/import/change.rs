@@ -8,9 +8,9 @@ use clap::{Args, Subcommand};
 use crate::cli::ask::{fetch, fetch_at_most, fetch_with_timeout};
 use crate::cli::output::{Rows, cell, line, lines, progress, show, table};
 use crate::cli::{CommandError, NodeAddress};
-use base::terminal::print_error;
 use client::{ApiResponse, calls};
-use model::changes::{ChangeDetails, ChangeStatus, ChangeType, DryRun, NewName, Preview, Undone};
+use runtime::terminal::print_error;
+use schema::changes::{ChangeDetails, ChangeStatus, ChangeType, DryRun, NewName, Preview, Undone};
 
 /// The pause between two looks at an undo.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -89,7 +89,7 @@ impl Consent {
 pub(crate) fn confirm(preview: &Rows, question: &str) -> Result<(), CommandError> {
     print_error(&lines(preview).join("\n"));
     let mut answer = String::new();
-    let prompted = write!(std::io::stderr(), "\n{} [y/N] ", base::terminal::harmless(question))
+    let prompted = write!(std::io::stderr(), "\n{} [y/N] ", runtime::terminal::harmless(question))
         .and_then(|()| std::io::stdin().read_line(&mut answer));
     if prompted.is_ok() && matches!(answer.trim().to_lowercase().as_str(), "y" | "yes") {
         return Ok(());

@@ -11,9 +11,9 @@ use crate::cli::import::{self, File, FileArgs, LocationArgs};
 use crate::cli::output::{Rows, cell, line, show, table};
 use crate::cli::{CommandError, NodeAddress, one_of};
 use client::{ApiResponse, calls};
-use model::OpenEnum;
-use model::changes::DryRun;
-use model::feeds::{FeedDefinition, FeedDetails, FeedResult, MissingLevels};
+use schema::OpenEnum;
+use schema::changes::DryRun;
+use schema::feeds::{FeedDefinition, FeedDetails, FeedResult, MissingLevels};
 
 #[derive(Subcommand)]
 pub(crate) enum FeedCommand {

@@ -19,15 +19,15 @@ use super::{CommandError, NodeAddress, order};
 use crate::cli::import::change::Consent;
 use crate::cli::one_of;
 use api::imports::FILE_BYTES_MAX;
-use base::terminal::print_error;
 use client::{ApiCall, ApiClient, ApiRequest, ApiResponse, ClientError, calls};
-use model::OpenEnum;
-use model::catalogue::Links;
-use model::changes::{
+use runtime::terminal::print_error;
+use schema::OpenEnum;
+use schema::catalogue::Links;
+use schema::changes::{
     ChangeDetails, ChangeStatus, ChangeType, FileQuery, ImportQuery, Imported, LocationQuery,
     MappingQuery, ReceiptLineDetails, ReceiptQuery, ReceiptUnits, StockImportQuery,
 };
-use model::page::{ListPage, Paging};
+use schema::page::{ListPage, Paging};
 
 /// How much longer than other requests a file may take.
 const EXTRA_TIMEOUT: Duration = Duration::from_secs(3_600);
@@ -149,7 +149,7 @@ pub(super) struct ReceiptArgs {
 /// This computer's time zone: its name, or else its offset.
 pub(super) fn own_zone() -> Option<String> {
     let zone = jiff::tz::TimeZone::try_system().ok()?;
-    let now = jiff::Timestamp::from_millisecond(base::clock::now_ms().try_into().ok()?).ok()?;
+    let now = jiff::Timestamp::from_millisecond(runtime::clock::now_ms().try_into().ok()?).ok()?;
     Some(zone.iana_name().map_or_else(|| zone.to_offset(now).to_string(), String::from))
 }
 
@@ -191,7 +191,7 @@ impl File {
                 FILE_BYTES_MAX >> 20
             ));
         }
-        let now = std::time::UNIX_EPOCH + Duration::from_millis(base::clock::now_ms());
+        let now = std::time::UNIX_EPOCH + Duration::from_millis(runtime::clock::now_ms());
         if before.is_some_and(|(_, changed)| now < changed + FRESH) {
             // A text that ends within a line may be cut off.
             let is_whole = bytes.ends_with(b"\n") || sheets::is_workbook(&bytes);

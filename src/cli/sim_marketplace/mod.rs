@@ -13,9 +13,9 @@ use clap::Args;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
 use super::CommandError;
-use base::terminal::{StopSignals, print_error, print_line};
 use orders::ShopInstruction;
 use running::{Running, SimulatedKind};
+use runtime::terminal::{StopSignals, print_error, print_line};
 
 /// The opening quantity of an untidy shop, and of a `generic` one, which receives no quantities without an adapter.
 const UNITS: i64 = 100;

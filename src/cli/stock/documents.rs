@@ -6,7 +6,7 @@ use crate::cli::ask::{fetch, fetch_all};
 use crate::cli::output::{print_warning, show, table};
 use crate::cli::{CommandError, NodeAddress, import};
 use client::calls;
-use model::documents::{
+use schema::documents::{
     DocumentAction, DocumentLineInput, DocumentQuery, DocumentRequest, DocumentsQuery,
 };
 

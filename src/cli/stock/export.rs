@@ -12,9 +12,9 @@ use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 use crate::cli::ask::client;
 use crate::cli::output::{progress, show};
 use crate::cli::{CommandError, NodeAddress};
-use base::terminal::print_line;
 use client::{Download, calls};
-use model::export::{ExportFormat, ExportKind, ExportQuery};
+use runtime::terminal::print_line;
+use schema::export::{ExportFormat, ExportKind, ExportQuery};
 
 #[derive(Args)]
 pub(crate) struct Export {

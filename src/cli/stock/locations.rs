@@ -6,11 +6,11 @@ use crate::cli::ask::fetch;
 use crate::cli::output::{Rows, cell, headings, show};
 use crate::cli::{CommandError, NodeAddress, one_of};
 use client::calls;
-use model::OpenEnum;
-use model::locations::{
+use schema::OpenEnum;
+use schema::locations::{
     LocationChoice, LocationDetails, LocationEdit, LocationType, LocationsQuery,
 };
-use model::stock::StockDetails;
+use schema::stock::StockDetails;
 
 #[derive(Args)]
 pub(crate) struct LocationsArgs {

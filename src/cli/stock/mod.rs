@@ -19,15 +19,15 @@ use super::import::{FileArgs, LocationArgs, ReceiptArgs};
 use super::output::{Rows, cell, headings, show, table};
 use super::{CommandError, NodeAddress, import, one_of};
 use crate::cli::import::change::Consent;
-use base::terminal::print_error;
 use client::{ApiCall, ApiResponse, ClientError, calls};
-use model::OpenEnum;
-use model::explain::{At, ExplainQuery, Explained};
-use model::movements::{
+use runtime::terminal::print_error;
+use schema::OpenEnum;
+use schema::explain::{At, ExplainQuery, Explained};
+use schema::movements::{
     MovementDetails, MovementInput, MovementResult, MovementResults, MovementStatus, MovementType,
     MovementsQuery, MovementsRequest,
 };
-use model::stock::{
+use schema::stock::{
     Consistency, DaysQuery, PreorderQueue, Shortfall, SkuFilters, StockCondition, StockDetails,
     StockQuery, UnitsByKind,
 };

@@ -9,7 +9,7 @@ use crate::cli::ask::{client, fetch_at_most};
 use crate::cli::output::{Rows, show, table};
 use crate::cli::{CommandError, NodeAddress, import};
 use client::{ApiResponse, calls};
-use model::reorder::{DAYS_DEFAULT, ReorderExportQuery, ReorderLine, ReorderQuery};
+use schema::reorder::{DAYS_DEFAULT, ReorderExportQuery, ReorderLine, ReorderQuery};
 
 #[derive(Args)]
 pub(crate) struct ReorderArgs {

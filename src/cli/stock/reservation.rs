@@ -6,7 +6,7 @@ use crate::cli::ask::{fetch, fetch_all};
 use crate::cli::output::{Rows, cell, headings, show};
 use crate::cli::{CommandError, NodeAddress};
 use client::{ApiResponse, calls};
-use model::reservations::{
+use schema::reservations::{
     More, ReservationDetails, ReserveRequest, UnitsOfSku, UnitsToReserve, UnitsToSell,
 };
 

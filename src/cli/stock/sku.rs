@@ -7,10 +7,10 @@ use crate::cli::ask::{client, fetch, show_all};
 use crate::cli::import::{self, SkuFile};
 use crate::cli::output::{Rows, cell, headings, show, show_found};
 use crate::cli::{CommandError, NodeAddress};
-use base::terminal::print_error;
 use client::{ApiResponse, ClientError, calls};
-use model::mapping::{Component, KitDetails, MergeRequest, RenameRequest, SkuDefinition};
-use model::stock::{Consistency, StockDetails, StockQuery};
+use runtime::terminal::print_error;
+use schema::mapping::{Component, KitDetails, MergeRequest, RenameRequest, SkuDefinition};
+use schema::stock::{Consistency, StockDetails, StockQuery};
 
 #[derive(Subcommand)]
 pub(crate) enum SkuCommand {

@@ -7,10 +7,10 @@ use crate::cli::import::change::{Consent, EXTRA_TIMEOUT, preview};
 use crate::cli::output::{Rows, line, show, table};
 use crate::cli::{CommandError, NodeAddress, one_of};
 use client::calls;
-use model::OpenEnum;
-use model::changes::Imported;
-use model::page::{PAGE_MAX, Paging};
-use model::stocktakes::{
+use schema::OpenEnum;
+use schema::changes::Imported;
+use schema::page::{PAGE_MAX, Paging};
+use schema::stocktakes::{
     ApplyStocktakeQuery, NewCounts, NewStocktake, StocktakeDetails, StocktakeQuery,
     StocktakeSummary, StocktakeView,
 };

@@ -6,11 +6,11 @@
 
 use std::collections::BTreeMap;
 
-use channels::catalogue::{
+use parking_lot::Mutex;
+use parsing::catalogue::{
     CataloguePage, ChangedProducts, LookupResult, ProductOutline, SkippedPart,
 };
-use channels::report::ListingReport;
-use parking_lot::Mutex;
+use parsing::report::ListingReport;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use types::Key;
@@ -147,7 +147,7 @@ impl AmazonOrders {
                 .segment(&settings.seller_id)
                 .query("marketplaceIds", marketplace)
                 .query("includedData", INCLUDED_DATA)
-                .query("lastUpdatedAfter", &base::clock::rfc3339(since_ms))
+                .query("lastUpdatedAfter", &runtime::clock::rfc3339(since_ms))
                 .query("sortBy", "createdDate")
                 .query("sortOrder", "DESC")
                 .query("pageSize", "20");

@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use channels::managed::ManagedPage;
 use hyper::StatusCode;
+use parsing::managed::ManagedPage;
 
 use super::orders::AmazonOrders;
 use super::parser::fba::summaries;

@@ -58,7 +58,7 @@ struct Feed {
 
 #[derive(Deserialize)]
 struct Report {
-    #[serde(default, deserialize_with = "channels::json::or_default")]
+    #[serde(default, deserialize_with = "parsing::json::or_default")]
     issues: Vec<Issue>,
     summary: Option<Summary>,
 }
@@ -67,9 +67,9 @@ struct Report {
 #[serde(rename_all = "camelCase")]
 struct Issue {
     message_id: Option<usize>,
-    #[serde(default, deserialize_with = "channels::json::or_default")]
+    #[serde(default, deserialize_with = "parsing::json::or_default")]
     code: String,
-    #[serde(default, deserialize_with = "channels::json::or_default")]
+    #[serde(default, deserialize_with = "parsing::json::or_default")]
     severity: String,
     #[serde(default, deserialize_with = "crate::api::foreign_text")]
     message: String,
@@ -235,7 +235,7 @@ impl AmazonClient {
             Some("GZIP") => unpacked(&body).map_err(PushError::Unknown)?,
             Some(other) => return Err(PushError::Unknown(format!("{other:?} is not spoken"))),
         };
-        channels::json::check_values(&body, REPORT_VALUES_MAX).map_err(PushError::Unknown)?;
+        parsing::json::check_values(&body, REPORT_VALUES_MAX).map_err(PushError::Unknown)?;
         serde_json::from_slice(&body).map_err(|error| PushError::Unknown(error.to_string()))
     }
 

@@ -84,7 +84,7 @@ fn account_with(settings: &AmazonSettings, grant: TokenGrant) -> Result<Account,
 
 /// Adds the headers that Amazon requires, and its quotas.
 fn dressed(call: ApiCall, token: &str) -> ApiCall {
-    let now = base::clock::rfc3339(base::clock::now_ms());
+    let now = runtime::clock::rfc3339(runtime::clock::now_ms());
     let seconds = now.trim_end_matches('Z').split('.').next().unwrap_or_default();
     let date = seconds.replace(['-', ':'], "") + "Z";
     call.header("x-amz-date", &date).header("x-amz-access-token", token).limited_by(&quotas::QUOTAS)

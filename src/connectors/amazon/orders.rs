@@ -1,7 +1,7 @@
 //! Orders of an Amazon seller, by the Orders API of the Selling Partner API, version 2026-01-01.
 
-use base::clock;
 use bytes::Bytes;
+use runtime::clock;
 
 use super::catalogue::AmazonCatalogue;
 use super::{AmazonSettings, account};

@@ -88,11 +88,11 @@ struct Submission {
 
 #[derive(Deserialize)]
 struct Issue {
-    #[serde(default, deserialize_with = "channels::json::or_default")]
+    #[serde(default, deserialize_with = "parsing::json::or_default")]
     code: String,
     #[serde(default, deserialize_with = "crate::api::foreign_text")]
     message: String,
-    #[serde(default, deserialize_with = "channels::json::or_default")]
+    #[serde(default, deserialize_with = "parsing::json::or_default")]
     severity: String,
 }
 

@@ -1,9 +1,9 @@
 //! An Amazon seller as an [`OrderSource`].
 
 use async_trait::async_trait;
-use channels::ParseResult;
-use channels::catalogue::{CataloguePage, ChangedProducts, LookupResult, SkippedPart};
-use channels::poll::{PolledRecord, RecordsPage};
+use parsing::ParseResult;
+use parsing::catalogue::{CataloguePage, ChangedProducts, LookupResult, SkippedPart};
+use parsing::poll::{PolledRecord, RecordsPage};
 use types::fact::Fact;
 use types::limits::{DAY_MS, HOUR_MS};
 

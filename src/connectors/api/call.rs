@@ -1,6 +1,5 @@
 //! One call before it is sent. External values (ids, cursors, times) are encoded.
 
-use base::text::url_encoded;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
@@ -8,6 +7,7 @@ use hmac::{Hmac, KeyInit as _, Mac as _};
 use http_body_util::Full;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::{HeaderMap, Method, Request};
+use runtime::text::url_encoded;
 use serde_json::Value;
 use sha2::Sha256;
 
@@ -253,7 +253,7 @@ fn sign(key: &[u8], head: [&str; 2], body: &[u8]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use channels::signature::{Scheme, SignedRequest, verify};
+    use parsing::signature::{Scheme, SignedRequest, verify};
 
     use super::*;
 

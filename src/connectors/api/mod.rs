@@ -28,12 +28,12 @@ mod timeout;
 
 use std::time::Duration;
 
-use base::http::{Https, https, is_untrusted, root};
 use bytes::Bytes;
-use channels::json;
 use http_body_util::BodyExt as _;
 use hyper::header::HeaderName;
 use hyper::{Method, Request, StatusCode};
+use parsing::json;
+use runtime::http::{Https, https, is_untrusted, root};
 use tokio::time::Instant;
 
 use crate::settings::check_base_url;

@@ -211,7 +211,7 @@ fn without_secrets(text: &str) -> String {
 }
 
 fn is_time(text: &str) -> bool {
-    channels::time::rfc3339(text).is_ok() || channels::time::utc(text).is_ok()
+    parsing::time::rfc3339(text).is_ok() || parsing::time::utc(text).is_ok()
 }
 
 /// The path with the harmless values of its query.

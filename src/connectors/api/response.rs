@@ -1,10 +1,10 @@
 //! The answer of a channel's API, and what its status means.
 
-use base::clock;
-use base::http::retry_after_ms;
 use bytes::Bytes;
 use hyper::header::RETRY_AFTER;
 use hyper::{HeaderMap, StatusCode};
+use runtime::clock;
+use runtime::http::retry_after_ms;
 use serde::Deserializer;
 use serde_json::Value;
 
@@ -90,13 +90,13 @@ impl HttpResponse {
 
 /// Reads an error text of a service as [`quoted`] does. Null is an empty text.
 pub(crate) fn foreign_text<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
-    channels::json::or_default::<String, D>(from).map(|text| quoted(&text))
+    parsing::json::or_default::<String, D>(from).map(|text| quoted(&text))
 }
 
 /// Says what a body is that should be JSON, without any secret of this process.
 pub(crate) fn described(body: &[u8]) -> String {
     let start = String::from_utf8_lossy(body.get(..DESCRIBED_BYTES_MAX).unwrap_or(body));
-    channels::json::describe(without_secrets(&start).as_bytes())
+    parsing::json::describe(without_secrets(&start).as_bytes())
 }
 
 /// A service's own text on one line, shortened, and without any secret of this process.

@@ -9,7 +9,7 @@ use crate::api::{HttpResponse, quoted};
 /// Returns true if an address names this machine.
 pub(crate) fn is_loopback(address: &str) -> bool {
     let uri: Option<Uri> = address.parse().ok();
-    base::http::is_loopback(uri.as_ref().and_then(Uri::host).unwrap_or_default())
+    runtime::http::is_loopback(uri.as_ref().and_then(Uri::host).unwrap_or_default())
 }
 
 /// The base URL of a site, from the address of one of its pages. `pages` are the parts of a path with which the site's own

@@ -4,10 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use channels::signature::{SignedRequest, verify};
 use marketplace::connect::shop_settings;
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
+use parsing::signature::{SignedRequest, verify};
 
 use super::*;
 use crate::api::{ApiCall, ChannelApi};
@@ -314,7 +314,7 @@ async fn an_untidy_shop_can_be_read() {
         assert_eq!((shop.open_orders().len(), shop.webhooks().len()), (3, 0), "{kind:?}");
         let lines = marketplace::connect::shop_config(&shop, "http://127.0.0.1:1/webhooks/");
         let source = crate::tests::channel(&lines).source().unwrap();
-        let since_ms = base::clock::now_ms() - 4 * 86_400_000;
+        let since_ms = runtime::clock::now_ms() - 4 * 86_400_000;
         assert!(source.changes(since_ms, None).await.is_ok(), "{kind:?}");
         assert!(source.catalogue(None).await.unwrap().unwrap().unreadable.is_empty(), "{kind:?}");
     };

@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use channels::catalogue::{CataloguePage, ChangedProducts, LookupResult, SkippedPart};
 use hyper::StatusCode;
 use parking_lot::Mutex;
+use parsing::catalogue::{CataloguePage, ChangedProducts, LookupResult, SkippedPart};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
@@ -73,7 +73,7 @@ pub(super) fn skip_part(page: Option<&str>) -> SkippedPart {
     let first = Cursor { page: ListPage::first(), done: 0, has_inventory: true };
     let cursor = read_cursor::<Option<Cursor>>(page).ok().flatten().unwrap_or(first);
     let (ListPage { from_ms, size, .. }, page) = (cursor.page, cursor.page.skipped());
-    let name = format!("up to {size} listings that end after {}", base::clock::rfc3339(from_ms));
+    let name = format!("up to {size} listings that end after {}", runtime::clock::rfc3339(from_ms));
     SkippedPart { name, next: Some(json!(Cursor { page, done: 0, ..cursor }).to_string()) }
 }
 
@@ -173,7 +173,7 @@ impl Ebay {
         since_ms: u64,
         cursor: Option<&str>,
     ) -> Result<ChangedProducts, ApiError> {
-        let now_ms = base::clock::now_ms();
+        let now_ms = runtime::clock::now_ms();
         let whole = (since_ms.max(now_ms.saturating_sub(EVENTS_SPAN_MS_MAX)), None);
         let (from_ms, to_ms) = read_cursor::<Option<(u64, Option<u64>)>>(cursor)?.unwrap_or(whole);
         let events = self.events(from_ms, to_ms).await?;

@@ -2,9 +2,9 @@
 
 use std::net::IpAddr;
 
-use base::clock::{now_ms, rfc3339};
 use hyper::Uri;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use runtime::clock::{now_ms, rfc3339};
 use serde_json::json;
 
 use super::orders::{PATH as ORDERS, SCOPE};

@@ -67,7 +67,7 @@ async fn a_pasted_address_or_code_gives_the_refresh_token() {
         let given = paste(&text).await.unwrap();
         assert_eq!(given.get("api.refresh_token"), settings.get("api.refresh_token"));
         let ends = crate::settings::Day::try_from(given.values["credential_ends"].clone()).unwrap();
-        assert!((546..=547).contains(&((ends.0 - base::clock::now_ms()) / 86_400_000)));
+        assert!((546..=547).contains(&((ends.0 - runtime::clock::now_ms()) / 86_400_000)));
         assert!(paste(&text).await.unwrap_err().contains("works once"));
     }
     let address = agree().await;

@@ -157,8 +157,8 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use base::clock::rfc3339;
     use marketplace::fake::{Fake, FakeRequest, reply_with};
+    use runtime::clock::rfc3339;
 
     async fn ebay() -> (Ebay, Fake) {
         let fake = Fake::start(|asked: FakeRequest| async move {
@@ -224,7 +224,7 @@ mod tests {
         let (from, rest) = query.split_once(":[").unwrap().1.split_once("..").unwrap();
         let (until, rest) = rest.split_once(']').unwrap();
         let offset: usize = rest.split_once("offset=").unwrap().1.parse().unwrap();
-        let time = |text: &str| channels::time::rfc3339(text).unwrap();
+        let time = |text: &str| parsing::time::rfc3339(text).unwrap();
         let span = time(from)..=if until.is_empty() { u64::MAX } else { time(until) };
         let shop = shop.lock().unwrap();
         let mut found: Vec<usize> =

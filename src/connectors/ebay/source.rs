@@ -1,8 +1,8 @@
 //! An eBay seller as an [`OrderSource`].
 
 use async_trait::async_trait;
-use channels::catalogue::{CataloguePage, ChangedProducts, LookupResult, SkippedPart};
-use channels::poll::{PolledRecord, RecordsPage};
+use parsing::catalogue::{CataloguePage, ChangedProducts, LookupResult, SkippedPart};
+use parsing::poll::{PolledRecord, RecordsPage};
 
 use super::orders::{Ebay, PAGE};
 use super::parser::poll;

@@ -4,11 +4,11 @@
 //! move the others, so that the next page skips one. A single page is complete. So a span with too many changes is
 //! halved until it fits on one page. Orders are counted only if the span cannot be halved any more.
 
-use channels::time;
+use parsing::time;
 use serde::Deserialize;
 
 use crate::api::ApiError;
-use base::clock::rfc3339;
+use runtime::clock::rfc3339;
 
 /// The shortest span in milliseconds. eBay's times are no more precise.
 const SHORTEST: u64 = 1;
@@ -70,7 +70,7 @@ impl Span {
 
     /// The span to request after this answer; `None` once everything was read.
     pub(super) fn after(self, response: &[u8]) -> Result<Option<Self>, ApiError> {
-        let response: Answer = channels::json::read(response).map_err(ApiError::Unreadable)?;
+        let response: Answer = parsing::json::read(response).map_err(ApiError::Unreadable)?;
         if response.next.is_none_or(|next| next.is_empty()) {
             return Ok((self.length > 0).then(|| self.following()));
         }

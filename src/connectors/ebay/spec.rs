@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use channels::signature::Key;
+use parsing::signature::Key;
 use serde_json::{Value, json};
 use types::limits::DAY_MS;
 

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use channels::ParseResult;
-use channels::catalogue::LookupResult;
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 use marketplace::{Label, ShopItem, ShopKind, ShopOptions, SimulatedShop};
+use parsing::ParseResult;
+use parsing::catalogue::LookupResult;
 use types::catalogue::{CatalogueItem, ListingSpec};
 use types::fact::Fact;
 
@@ -101,7 +101,7 @@ async fn each_listing_of_the_catalogue_is_sold_and_set_by_its_ids() {
         ["<b>Чашка</b> & 杯 - 21", "4006381333931", "https://i.example/1.jpg?a&b"].map(Some);
     assert_eq!(
         marked.description,
-        channels::catalogue::description(expected[0], expected[1], expected[2])
+        parsing::catalogue::description(expected[0], expected[1], expected[2])
     );
     assert_eq!(all["G1"].description.barcode.as_deref(), Some(""));
     let (mut rows, mut shown) = (Vec::new(), BTreeMap::new());

@@ -4,7 +4,7 @@
 
 use std::fmt::Write as _;
 
-use base::clock::rfc3339;
+use runtime::clock::rfc3339;
 use types::limits::DAY_MS;
 
 use super::Ebay;
@@ -74,7 +74,7 @@ pub(super) struct ListPage {
 impl ListPage {
     /// The first page of the active listings.
     pub(super) fn first() -> Self {
-        Self { from_ms: base::clock::now_ms(), size: PAGE, number: 1 }
+        Self { from_ms: runtime::clock::now_ms(), size: PAGE, number: 1 }
     }
 
     /// The page behind this one, if this one cannot be read.

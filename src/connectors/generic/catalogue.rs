@@ -1,7 +1,7 @@
 //! The shop's listings. An adapter need not offer them, and the protocol does not say how it refuses an unknown request.
 
 use bytes::Bytes;
-use channels::catalogue::{CataloguePage, LookupResult};
+use parsing::catalogue::{CataloguePage, LookupResult};
 use serde_json::{Value, json};
 
 use super::{AdapterOrders, new_id, rejection};

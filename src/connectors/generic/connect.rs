@@ -1,6 +1,6 @@
 //! Checks that an adapter answers, and which requests it knows. Its protocol has no subscriptions.
 
-use base::clock;
+use runtime::clock;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;

@@ -19,10 +19,10 @@ pub mod quantities;
 mod source;
 mod spec;
 
-use base::clock;
 use hyper::StatusCode;
 use hyper::header::{DATE, LOCATION, WWW_AUTHENTICATE};
 use jiff::fmt::rfc2822::DateTimeParser;
+use runtime::clock;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -125,12 +125,12 @@ fn clock_error(response: &HttpResponse) -> Option<String> {
 
 /// Parses an answer, or says what it is instead.
 fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
-    let decoded: Value = channels::json::read(body)
+    let decoded: Value = parsing::json::read(body)
         .map_err(|_| format!("no JSON: {}", crate::api::described(body)))?;
     let error = decoded.get("error").filter(|error| !error.is_null());
     if let Some(error) = error {
         let words = error.as_str().map_or_else(|| error.to_string(), Into::into);
         return Err(format!("it says {:?}", quoted(&words)));
     }
-    channels::json::shaped(&decoded)
+    parsing::json::shaped(&decoded)
 }

@@ -1,7 +1,7 @@
 //! Changes in the shop, page by page.
 
-use base::clock;
-use channels::poll::RecordsPage;
+use parsing::poll::RecordsPage;
+use runtime::clock;
 use serde_json::{Value, json};
 
 use super::{Adapter, new_id, read, rejection};

@@ -1,8 +1,8 @@
 //! An adapter as an [`OrderSource`].
 
 use async_trait::async_trait;
-use channels::catalogue::{CataloguePage, LookupResult};
-use channels::poll::{PolledRecord, RecordsPage};
+use parsing::catalogue::{CataloguePage, LookupResult};
+use parsing::poll::{PolledRecord, RecordsPage};
 
 use super::AdapterOrders;
 use crate::OrderSource;

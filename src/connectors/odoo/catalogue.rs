@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use channels::catalogue::{CataloguePage, ChangedProducts, LookupResult};
 use hyper::StatusCode;
+use parsing::catalogue::{CataloguePage, ChangedProducts, LookupResult};
 use serde_json::{Value, json};
 
 use super::client::exception;

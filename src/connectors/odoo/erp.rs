@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use channels::kits::Kit;
-use channels::poll::{PolledRecord, RecordsPage};
-use channels::{ParseResult, time};
 use parking_lot::Mutex;
+use parsing::kits::Kit;
+use parsing::poll::{PolledRecord, RecordsPage};
+use parsing::{ParseResult, time};
 use serde_json::{Value, json};
 use types::Millis;
 use types::erp::{ErpFact, OrderDelivery};

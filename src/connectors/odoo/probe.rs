@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use channels::time;
+use parsing::time;
 use serde_json::{Value, json};
 use types::Millis;
 use types::erp::{OrderDelivery, RecordMarks};

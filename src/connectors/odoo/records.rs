@@ -8,8 +8,8 @@
 
 use std::collections::BTreeSet;
 
-use base::clock;
 use bytes::Bytes;
+use runtime::clock;
 use serde_json::{Value, json};
 use types::erp::OrderDelivery;
 

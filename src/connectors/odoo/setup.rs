@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use channels::kits::Kit;
 use hyper::StatusCode;
 use parking_lot::Mutex;
+use parsing::kits::Kit;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

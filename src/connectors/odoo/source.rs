@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
-use channels::ParseResult;
-use channels::catalogue::{CataloguePage, ChangedProducts, LookupResult};
-use channels::kits::Kit;
-use channels::poll::{PolledRecord, RecordsPage};
+use parsing::ParseResult;
+use parsing::catalogue::{CataloguePage, ChangedProducts, LookupResult};
+use parsing::kits::Kit;
+use parsing::poll::{PolledRecord, RecordsPage};
 use types::erp::RecordMarks;
 
 use super::OdooErp;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use base::clock;
 use bytes::Bytes;
+use runtime::clock;
 use serde_json::json;
 
 use super::Odoo;

@@ -7,12 +7,12 @@ use std::io::{BufRead, BufReader, Cursor};
 use std::time::Duration;
 
 use bytes::Bytes;
-use channels::catalogue::CataloguePage;
-use channels::report::{ListingReport, ReportLayout};
 use flate2::bufread::{DeflateDecoder, MultiGzDecoder};
 use hyper::Uri;
 use hyper::header::CONTENT_TYPE;
 use parking_lot::Mutex;
+use parsing::catalogue::CataloguePage;
+use parsing::report::{ListingReport, ReportLayout};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -204,7 +204,7 @@ pub(crate) fn split_url(
 
 /// Parses a successful answer.
 pub(crate) fn parsed<T: DeserializeOwned>(response: HttpResponse) -> Result<T, ApiError> {
-    channels::json::read(&response.success()?).map_err(ApiError::Unreadable)
+    parsing::json::read(&response.success()?).map_err(ApiError::Unreadable)
 }
 
 /// Parses a cursor. Without one, a reading begins.

@@ -2,8 +2,8 @@
 
 use std::io::{Read as _, Write as _};
 
-use channels::catalogue::LookupResult;
 use marketplace::fake::{Fake, FakeRequest, reply_with};
+use parsing::catalogue::LookupResult;
 use serde_json::json;
 
 use super::*;

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use channels::signature::Scheme;
-use channels::site::Sites;
+use parsing::signature::Scheme;
+use parsing::site::Sites;
 use serde::Deserialize;
 use types::channel::EditMode;
 use types::limits::{DEDUP_WINDOW_MAX_MS, MINUTE_MS, NAME_LEN_MAX};

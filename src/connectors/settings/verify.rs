@@ -1,7 +1,7 @@
 //! How a channel signs its webhooks, if its kind has several ways.
 
-use channels::signature::described::{Encoding, KeyForm, Timestamp, Unit};
-use channels::signature::{Description, Scheme};
+use parsing::signature::described::{Encoding, KeyForm, Timestamp, Unit};
+use parsing::signature::{Description, Scheme};
 use serde::Deserialize;
 
 use super::values::Millis;

@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use channels::catalogue::{CataloguePage, ChangedProducts, LookupResult};
 use parking_lot::{Mutex, MutexGuard};
+use parsing::catalogue::{CataloguePage, ChangedProducts, LookupResult};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -94,7 +94,7 @@ impl ShopifyOrders {
             return Err(ApiError::unauthorised(format!("{reason}. {ALLOW_BULK}")));
         }
         failed(&outcome)?;
-        let response: Value = channels::json::read(&body).map_err(ApiError::Unreadable)?;
+        let response: Value = parsing::json::read(&body).map_err(ApiError::Unreadable)?;
         let text =
             |path: &str| response.pointer(&format!("/data/bulkOperationRunQuery/{path}"))?.as_str();
         match (text("bulkOperation/id"), text("userErrors/0/code"), text("userErrors/0/message")) {
@@ -110,7 +110,7 @@ impl ShopifyOrders {
         let response = self.json_response(PROGRESS_QUERY, &json!({ "id": id })).await?;
         match response.pointer("/data/bulkOperation") {
             None | Some(Value::Null) => Err(failure("the store does not know it")),
-            Some(progress) => channels::json::shaped(progress).map_err(ApiError::Unreadable),
+            Some(progress) => parsing::json::shaped(progress).map_err(ApiError::Unreadable),
         }
     }
 
@@ -128,7 +128,7 @@ impl ShopifyOrders {
             (CHANGED_VARIANTS_QUERY, "")
         };
         let variables = json!({
-            "query": format!("updated_at:>='{}'", base::clock::rfc3339(since_ms)),
+            "query": format!("updated_at:>='{}'", runtime::clock::rfc3339(since_ms)),
             "after": in_items.or(cursor).filter(|after| !after.is_empty()),
         });
         let body = self.body(query, &variables).await?;

@@ -2,8 +2,8 @@
 //!
 //! Source: shopify.dev, the references of `currentAppInstallation` and `Location`.
 
-use channels::json::shaped;
 use hyper::StatusCode;
+use parsing::json::shaped;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};

@@ -2,7 +2,7 @@
 //!
 //! Source: "Implement authorization code grant manually" and "About offline access tokens" at shopify.dev.
 
-use base::text::url_encoded;
+use runtime::text::url_encoded;
 
 use super::connect::{NEEDED, USEFUL, base_url};
 use crate::api::ApiCall;

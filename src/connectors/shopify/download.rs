@@ -6,12 +6,12 @@
 use std::io;
 use std::time::Duration;
 
-use base::http::{https, root};
 use bytes::Bytes;
 use http_body_util::combinators::BoxBody;
 use http_body_util::{BodyExt as _, Full};
 use hyper::header::RANGE;
 use hyper::{Request, StatusCode};
+use runtime::http::{https, root};
 
 use crate::api::{ApiError, HttpResponse};
 

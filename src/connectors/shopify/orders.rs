@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use base::clock;
 use bytes::Bytes;
 use parking_lot::Mutex;
+use runtime::clock;
 use serde_json::{Value, json};
 
 use super::ShopifySettings;
@@ -87,7 +87,7 @@ impl ShopifyOrders {
         let gid = self.gid(id).await?;
         let body = self.body(ORDER_QUERY, &json!({ "id": gid })).await?;
         let body = self.with_assigned(body, ASSIGNED_OF_ORDER).await?;
-        let mut response: Value = channels::json::read(&body).map_err(ApiError::Unreadable)?;
+        let mut response: Value = parsing::json::read(&body).map_err(ApiError::Unreadable)?;
         let Some(order) = response.pointer_mut("/data/order") else { return Ok(body) };
         if self.awaits_routing(gid, poll::is_unrouted(order)) {
             return Err(ApiError::Unreachable("Shopify has not routed the order yet".into()));
@@ -187,7 +187,7 @@ impl ShopifyOrders {
         query: &str,
         variables: &Value,
     ) -> Result<Value, ApiError> {
-        channels::json::read(&self.body(query, variables).await?).map_err(ApiError::Unreadable)
+        parsing::json::read(&self.body(query, variables).await?).map_err(ApiError::Unreadable)
     }
 
     /// The body of an answer without errors.
@@ -202,7 +202,7 @@ impl ShopifyOrders {
         variables: &Value,
     ) -> Result<(Bytes, GraphQl), ApiError> {
         let body = self.store.send_request(query, variables).await?.success()?;
-        let response = channels::json::read(&body)
+        let response = parsing::json::read(&body)
             .map_err(|error| ApiError::Unreadable(format!("it is no GraphQL: {error}")))?;
         Ok((body, response))
     }

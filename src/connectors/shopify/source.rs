@@ -1,8 +1,8 @@
 //! A Shopify store as an [`OrderSource`].
 
 use async_trait::async_trait;
-use channels::catalogue::{CataloguePage, ChangedProducts, LookupResult};
-use channels::poll::{PolledRecord, RecordsPage};
+use parsing::catalogue::{CataloguePage, ChangedProducts, LookupResult};
+use parsing::poll::{PolledRecord, RecordsPage};
 use types::limits::DAY_MS;
 
 use super::orders::ShopifyOrders;

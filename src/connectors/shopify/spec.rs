@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use channels::site::Sites;
+use parsing::site::Sites;
 
 use super::client::ShopifyClient;
 use super::orders::ShopifyOrders;
@@ -132,7 +132,7 @@ pub(super) const VERSION: &str = "2026-10";
 /// A version is served until the 16th of its month in the next year. Source: "About Shopify API versioning" at shopify.dev.
 fn retires(version: &str) -> Option<Millis> {
     let (year, month) = version.split_once('-')?;
-    channels::time::rfc3339(&format!("{}-{month}-16T15:00:00Z", year.parse::<u16>().ok()? + 1)).ok()
+    parsing::time::rfc3339(&format!("{}-{month}-16T15:00:00Z", year.parse::<u16>().ok()? + 1)).ok()
 }
 
 fn check_version(version: &str) -> Option<String> {

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use channels::json;
+use parsing::json;
 use serde_json::{Value, json};
 
 use super::orders::ShopifyOrders;
@@ -143,9 +143,9 @@ fn set(object: &mut Value, name: &str, value: Value) {
 mod tests {
     use std::sync::Arc;
 
-    use channels::ParseResult;
     use marketplace::fake::{Fake, FakeRequest, reply_with};
     use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
+    use parsing::ParseResult;
     use types::fact::Fact;
 
     use super::*;

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use channels::catalogue::LookupResult;
 use marketplace::connect::shop_config;
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 use marketplace::{Label, ShopItem, ShopKind, ShopOptions, SimulatedShop};
+use parsing::catalogue::LookupResult;
 use serde_json::json;
 use types::catalogue::{CatalogueFact, CatalogueItem, Tracking};
 use types::fact::Fact;
@@ -153,7 +153,7 @@ async fn sales_and_webhooks_name_the_listings_of_the_catalogue() {
             ShopKind::Generic => source.changes(0, None).await.unwrap().records.remove(0),
             _ => source.order(&order).await.unwrap().unwrap(),
         };
-        let channels::ParseResult::Facts(facts) = record.understood else { panic!("{kind:?}") };
+        let parsing::ParseResult::Facts(facts) = record.understood else { panic!("{kind:?}") };
         let mut named = facts.iter().filter_map(|fact| match fact {
             Fact::Image { lines, .. } => lines[0].listing.as_ref().or(lines[0].sku.as_ref()),
             _ => None,
@@ -268,7 +268,7 @@ async fn changed_products_are_listed_and_no_others() {
     use ShopKind::{Amazon, Ebay, Odoo, Shopify, WooCommerce};
     for kind in [WooCommerce, Shopify, Odoo, Ebay, Amazon] {
         let (shop, channel) = untidy(kind, 19, 70).await;
-        let (source, since_ms) = (channel.source().unwrap(), base::clock::now_ms() - 60_000);
+        let (source, since_ms) = (channel.source().unwrap(), runtime::clock::now_ms() - 60_000);
         (11..=70).for_each(|n| shop.set_backorders(&format!("S{n}"), n > 60).unwrap());
         let (mut found, mut cursor) = (std::collections::BTreeMap::new(), None);
         loop {
@@ -291,7 +291,7 @@ async fn changed_products_are_listed_and_no_others() {
 #[tokio::test]
 async fn a_full_answer_of_ebay_is_asked_for_in_halves() {
     let (shop, channel) = untidy(ShopKind::Ebay, 19, 3_001).await;
-    let (source, since_ms) = (channel.source().unwrap(), base::clock::now_ms() - 3_600_000);
+    let (source, since_ms) = (channel.source().unwrap(), runtime::clock::now_ms() - 3_600_000);
     (1..=3_001).for_each(|n| shop.set_backorders(&format!("S{n}"), false).unwrap());
     let (mut counts, mut cursor) = (Vec::new(), None);
     for _ in 0..3 {
@@ -324,7 +324,7 @@ fn reports_mark_inactive_listings() {
             "SKU,Publish Status\nA,STAGE\nB,SYSTEM_PROBLEM\n",
         ),
     ] {
-        let report = channels::report::ListingReport::open(Box::new(text.as_bytes()), layout, "");
+        let report = parsing::report::ListingReport::open(Box::new(text.as_bytes()), layout, "");
         assert_eq!(report.unwrap().page().unwrap().inactive, ["B"]);
     }
 }

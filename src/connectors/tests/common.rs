@@ -1,9 +1,9 @@
 //! Helpers for the tests of all channels: a verified body, and golden files.
 
-use channels::signature::{self, Scheme, SignatureVerdict, SignedRequest};
-use channels::{Parsed, Verified};
 use http::Method;
 use http::header::{HeaderMap, HeaderName, HeaderValue};
+use parsing::signature::{self, Scheme, SignatureVerdict, SignedRequest};
+use parsing::{Parsed, Verified};
 
 /// Parses a body. Only a signature scheme can make a body [`Verified`], and the parser does not depend on which one.
 /// This uses a secret in the path, which accepts any body.

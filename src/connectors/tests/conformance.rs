@@ -5,12 +5,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use channels::signature::{MissingKey, Scheme, SignatureVerdict, missing_key, verify};
-use channels::{ParseResult, SignedRequest, Verified};
 use http::HeaderMap;
 use marketplace::connect::{shop_config, shop_listing, shop_target};
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 use marketplace::{SettingManner, ShopItem, ShopKind, ShopOptions, SimulatedShop};
+use parsing::signature::{MissingKey, Scheme, SignatureVerdict, missing_key, verify};
+use parsing::{ParseResult, SignedRequest, Verified};
 use types::channel::Capabilities;
 use types::fact::Fact;
 
@@ -175,7 +175,7 @@ async fn stripped_samples_give_the_same_facts() {
             let buyer = r#"{"buyer":{"name":"Ann Private"},"#;
             let named = String::from_utf8_lossy(&body).replacen('{', buyer, 1).into_bytes();
             for body in [body, named] {
-                let stripped = channels::personal::strip(&body);
+                let stripped = parsing::personal::strip(&body);
                 assert!(!String::from_utf8_lossy(&stripped).contains("Ann Private"), "{path:?}");
                 let [before, after] =
                     [body, stripped].map(|body| crate::reparse(&channel, &topic, &body));
@@ -213,7 +213,7 @@ async fn the_webhook_of_a_sale_needs_its_signature() {
         let (scheme, mut is_reported) = (channel.scheme.as_deref().unwrap(), false);
         for sent in node.asked() {
             let (method, target, headers) = (&sent.method, &sent.target, &sent.headers);
-            let now_ms = base::clock::now_ms();
+            let now_ms = runtime::clock::now_ms();
             let request = SignedRequest { method, target, headers, body: &sent.body, now_ms };
             let mut key = None;
             if let Ok(Some(MissingKey::Issued(id))) = missing_key(scheme, &request) {
@@ -249,7 +249,7 @@ async fn a_push_arrives_and_a_poll_finds_a_sale() {
         assert_eq!((read, shop.available("MUG")), (vec![Some(9)], Some(9)), "{kind}");
 
         let order = shop.order_name(shop.sell_one("MUG", 1).unwrap()).unwrap();
-        let (source, since_ms) = (channel.source().unwrap(), base::clock::now_ms() - 3_600_000);
+        let (source, since_ms) = (channel.source().unwrap(), runtime::clock::now_ms() - 3_600_000);
         let mut page = source.changes(since_ms, None).await.unwrap();
         while !page.records.iter().any(|record| names_order(&record.understood, &order)) {
             assert!(page.next.is_some(), "{kind} does not list {order}");

@@ -1,7 +1,7 @@
 //! Promise: JSON is found between other text, `null` is an empty list, and no document takes more memory than its bound.
 
-use channels::ParseResult;
-use channels::json::{self, VALUES_MAX};
+use parsing::ParseResult;
+use parsing::json::{self, VALUES_MAX};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -4,8 +4,8 @@
 
 use std::io::Cursor;
 
-use channels::catalogue::{CataloguePage, LookupResult};
-use channels::report::{ListingReport, ReportLayout};
+use parsing::catalogue::{CataloguePage, LookupResult};
+use parsing::report::{ListingReport, ReportLayout};
 use serde_json::{Value, json};
 use types::catalogue::{CatalogueFact, CatalogueItem, Tracking};
 use types::fact::Fact;

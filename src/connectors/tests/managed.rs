@@ -3,10 +3,10 @@
 
 use std::future::ready;
 
-use channels::catalogue::LookupResult;
 use marketplace::connect::shop_config;
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 use marketplace::{ShopKind, ShopOptions, SimulatedShop};
+use parsing::catalogue::LookupResult;
 use serde_json::{Value, json};
 use types::catalogue::{CatalogueItem, Tracking};
 

@@ -17,7 +17,7 @@ const OLD_MS: u64 = START_MS - 70 * DAY_MS;
 const GONE: &[(&str, (i64, i64))] = &[("MUG", (-3, 0))];
 
 fn time(ms: u64) -> String {
-    base::clock::rfc3339(ms)
+    runtime::clock::rfc3339(ms)
 }
 
 fn first_poll_ends(channel: &'static str) -> Told {
@@ -90,7 +90,7 @@ fn ends_after_poll(told: &[&Told], expected: &[(&str, (i64, i64))]) {
 async fn each_shop_dates_its_orders() {
     for (kind, channel, shop) in shops().await {
         if kind.name() != "odoo" {
-            let now = base::clock::now_ms();
+            let now = runtime::clock::now_ms();
             shop.sell_one("MUG", 1).unwrap();
             let page = channel.source().unwrap().changes(now - 60 * MINUTE_MS, None).await.unwrap();
             let mut all = page.records.into_iter().flat_map(|record| facts(record.understood));

@@ -3,7 +3,7 @@
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-use channels::{ParseResult, Verified};
+use parsing::{ParseResult, Verified};
 use serde_json::json;
 use stockraft_connectors::shopify;
 

@@ -1,7 +1,7 @@
 //! Promise: samples of Odoo and of the generic format keep their meaning, Odoo's webhooks and polls give the same
 //! facts, and no payload of either stops the node.
 
-use channels::{ParseResult, Parsed};
+use parsing::{ParseResult, Parsed};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use types::fact::Fact;

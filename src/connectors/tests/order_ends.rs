@@ -463,7 +463,7 @@ fn one_shipment_id_has_one_location() {
             &[],
             body.as_bytes(),
         );
-        assert_eq!(matches!(read.understood, channels::ParseResult::Dead(_)), is_dead, "{read:?}");
+        assert_eq!(matches!(read.understood, parsing::ParseResult::Dead(_)), is_dead, "{read:?}");
     }
 }
 

@@ -239,7 +239,7 @@ async fn each_kind_with_reasons_reports_only_a_lack_of_stock() {
             shop.cancel(shop.sell_one("MUG", 1).unwrap()).unwrap();
             shop.cancel_out_of_stock(shop.sell_one("MUG", 2).unwrap()).unwrap();
             let source = channel.source().unwrap();
-            let page = source.changes(base::clock::now_ms() - 3_600_000, None).await.unwrap();
+            let page = source.changes(runtime::clock::now_ms() - 3_600_000, None).await.unwrap();
             let mut units = Vec::new();
             for record in page.records {
                 let mut last = facts(record.understood).pop();

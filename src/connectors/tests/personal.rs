@@ -1,6 +1,6 @@
 //! Promise: a stripped body names no buyer, and still says what was ordered.
 
-use channels::personal::strip;
+use parsing::personal::strip;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 

@@ -3,8 +3,8 @@
 //! `recorded/` holds webhooks that `WooCommerce` 11.0.1 sent, without addresses and prices, and those of automation rules
 //! of Odoo 19. With each line `WooCommerce` says how many units it has taken off for it: `_reduced_stock`.
 
-use channels::{ParseResult, Verified};
 use http::HeaderMap;
+use parsing::{ParseResult, Verified};
 use serde_json::Value;
 use types::fact::Fact;
 use types::movement::{MovementKind, StockMove};

@@ -81,7 +81,7 @@ fn no_code_outside_its_folder_names_a_kind() {
 // A parser that used a clock, a file or a client could give other facts for a dead letter than for its webhook.
 #[test]
 fn parsers_are_pure() {
-    let impure = "crate:: super::super async await base:: tokio hyper futures getrandom uuid tracing \
+    let impure = "crate:: super::super async await runtime:: tokio hyper futures getrandom uuid tracing \
                   fs:: net:: env:: process:: thread:: ::now( SystemTime Instant";
     for kind in KINDS {
         let folder = format!("connectors/{kind}/parser");

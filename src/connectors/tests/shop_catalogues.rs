@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use channels::catalogue::{CataloguePage, LookupResult};
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 use marketplace::shopify::sign::WebhookTopic;
 use marketplace::{Label, ShopItem, ShopKind, ShopOptions, SimulatedShop};
+use parsing::catalogue::{CataloguePage, LookupResult};
 use serde_json::{Value, json};
 use types::catalogue::{CatalogueFact, CatalogueItem, Product, Tracking};
 use types::fact::Fact;

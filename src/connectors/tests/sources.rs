@@ -2,9 +2,9 @@
 
 use std::future::ready;
 
-use channels::poll::PolledRecord;
-use channels::time;
 use marketplace::fake::{Fake, FakeRequest, reply_with};
+use parsing::poll::PolledRecord;
+use parsing::time;
 use serde_json::{Value, json};
 
 use crate::OrderSource;
@@ -45,7 +45,7 @@ async fn only_null_is_an_unknown_order_of_shopify() {
     let record =
         of(r#"{"data":{"order":{"id":"gid://shopify/Order/5678"}}}"#).await.unwrap().unwrap();
     assert!(
-        matches!(record.understood, channels::ParseResult::Dead(_)),
+        matches!(record.understood, parsing::ParseResult::Dead(_)),
         "kept, as it is not understood"
     );
 }
@@ -101,7 +101,7 @@ async fn a_poll_of_odoo_tells_moves_sales_and_stock() {
     for _ in 0..3 {
         let read = source.changes(1_000, page.as_deref()).await.unwrap();
         for record in read.records {
-            dead += usize::from(matches!(record.understood, channels::ParseResult::Dead(_)));
+            dead += usize::from(matches!(record.understood, parsing::ParseResult::Dead(_)));
             topics.push(record.topic);
         }
         newest = newest.max(read.newest_ms);
@@ -142,7 +142,7 @@ async fn a_sale_that_is_too_large_spoils_no_other() {
     })
     .await;
     let page = odoo(&fake).changes(1_000, Some("sales:")).await.unwrap();
-    let dead = |record: &PolledRecord| matches!(record.understood, channels::ParseResult::Dead(_));
+    let dead = |record: &PolledRecord| matches!(record.understood, parsing::ParseResult::Dead(_));
     assert_eq!(page.records.iter().map(dead).collect::<Vec<_>>(), [false, true]);
 }
 

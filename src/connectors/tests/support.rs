@@ -2,12 +2,12 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use channels::BadSignature;
-use channels::signature::{
+use http::{HeaderMap, HeaderName, HeaderValue, Method};
+use parsing::BadSignature;
+use parsing::signature::{
     Key, MissingKey, Scheme, SignatureVerdict, SignedRequest, SnsCertificates, missing_key, sns,
     verify,
 };
-use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use serde_json::Value;
 
 use crate::ebay::parser::signature::EbayKey;
@@ -145,7 +145,7 @@ pub(crate) fn cases(name: &str, family: &Value) -> Option<Vec<Case>> {
         let key = match name {
             "aws_sns" => {
                 sent.now_ms = sns::envelope(&sent.body).map_or(0, |envelope| {
-                    channels::time::rfc3339(&envelope.timestamp).unwrap_or_default()
+                    parsing::time::rfc3339(&envelope.timestamp).unwrap_or_default()
                 });
                 let pem = &family["certs"][vector["served_cert"].as_str().unwrap()];
                 let pem = pem.as_str().unwrap().as_bytes();

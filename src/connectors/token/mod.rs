@@ -7,7 +7,7 @@ mod refresh;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::clock;
+use runtime::clock;
 use serde::Deserialize;
 use tokio::sync::Mutex;
 use tokio::time::Instant;

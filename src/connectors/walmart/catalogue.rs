@@ -1,8 +1,8 @@
 //! A seller's items: from the list of items, or from the report `ITEM` if the list would end before they do. These calls
 //! have rate limits of their own.
 
-use channels::catalogue::{CataloguePage, LookupResult, SkippedPart};
-use channels::report::ListingReport;
+use parsing::catalogue::{CataloguePage, LookupResult, SkippedPart};
+use parsing::report::ListingReport;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 

@@ -179,6 +179,6 @@ impl WalmartOrders {
         &self,
         call: impl Fn() -> ApiCall + Send + Sync,
     ) -> Result<T, ApiError> {
-        channels::json::read(&self.send(call).await?.success()?).map_err(ApiError::Unreadable)
+        parsing::json::read(&self.send(call).await?.success()?).map_err(ApiError::Unreadable)
     }
 }

@@ -38,7 +38,7 @@ struct AcceptedFeed {
 struct Status {
     #[serde(rename = "feedStatus")]
     state: String,
-    #[serde(default, deserialize_with = "channels::json::or_default")]
+    #[serde(default, deserialize_with = "parsing::json::or_default")]
     items_received: usize,
     item_details: Option<Details>,
 }
@@ -67,7 +67,7 @@ struct Errors {
 
 #[derive(Deserialize)]
 struct Fault {
-    #[serde(default, deserialize_with = "channels::json::or_default")]
+    #[serde(default, deserialize_with = "parsing::json::or_default")]
     code: String,
     #[serde(default, deserialize_with = "crate::api::foreign_text")]
     description: String,
@@ -76,7 +76,7 @@ struct Fault {
 #[derive(Deserialize)]
 struct Listed {
     meta: Option<Meta>,
-    #[serde(default, deserialize_with = "channels::json::or_default")]
+    #[serde(default, deserialize_with = "parsing::json::or_default")]
     elements: Elements,
 }
 

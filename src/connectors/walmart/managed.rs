@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use channels::managed::ManagedPage;
+use parsing::managed::ManagedPage;
 
 use super::orders::WalmartOrders;
 use super::parser::managed;

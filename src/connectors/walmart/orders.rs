@@ -10,7 +10,7 @@ use super::{WalmartSettings, seller};
 use crate::account::Account;
 use crate::api::{ApiCall, ApiError, ChangesPage, HttpResponse};
 use crate::report::ReportReader;
-use base::clock;
+use runtime::clock;
 
 const PATH: &str = "/v3/orders";
 /// Most orders on one page, as the API allows.

@@ -11,9 +11,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use base::clock;
-use base::http::retry_after_ms;
 use parking_lot::Mutex;
+use runtime::clock;
+use runtime::http::retry_after_ms;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -1,8 +1,8 @@
 //! A seller on Walmart's marketplace as an [`OrderSource`].
 
 use async_trait::async_trait;
-use channels::catalogue::{CataloguePage, LookupResult, SkippedPart};
-use channels::poll::{PolledRecord, RecordsPage};
+use parsing::catalogue::{CataloguePage, LookupResult, SkippedPart};
+use parsing::poll::{PolledRecord, RecordsPage};
 
 use super::orders::{PAGE, WalmartOrders};
 use super::parser::poll;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use channels::signature::Scheme;
+use parsing::signature::Scheme;
 
 use super::orders::WalmartOrders;
 use super::quantities::WalmartClient;

@@ -17,7 +17,7 @@ const EVENTS: [(&str, &str); 3] =
 
 #[derive(Deserialize)]
 struct Listed {
-    #[serde(default, deserialize_with = "channels::json::or_default")]
+    #[serde(default, deserialize_with = "parsing::json::or_default")]
     events: Vec<Subscription>,
 }
 
@@ -42,7 +42,7 @@ impl WalmartOrders {
         let Some(address) = channel.webhook_address() else { return Ok(all) };
         // Walmart answers an empty list with a 404.
         let body = self.send(|| ApiCall::get(PATH)).await?.body_if_found()?;
-        let listed = body.map(|body| channels::json::read::<Listed>(&body)).transpose();
+        let listed = body.map(|body| parsing::json::read::<Listed>(&body)).transpose();
         let mut own =
             listed.map_err(ApiError::Unreadable)?.map(|listed| listed.events).unwrap_or_default();
         own.retain(|subscription| subscription.address == address);

@@ -3,7 +3,7 @@
 //! Lists are sorted by id, and a page is found by counting from the front. A deletion moves all later rows forward. So
 //! each page begins with the last row of the previous one. If that row is missing, the reading steps back.
 
-use channels::catalogue::{CataloguePage, ChangedProducts, LookupResult, SkippedPart};
+use parsing::catalogue::{CataloguePage, ChangedProducts, LookupResult, SkippedPart};
 use serde::{Deserialize, Serialize};
 use types::catalogue::Product;
 

@@ -13,8 +13,8 @@ mod webhooks;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use base::clock;
 use hyper::StatusCode;
+use runtime::clock;
 use serde_json::Value;
 
 use crate::api::{ApiCall, HttpResponse};

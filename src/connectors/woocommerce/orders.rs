@@ -172,7 +172,7 @@ fn next(
     // A store may return fewer orders than requested.
     let more = pages.map_or(orders.len() >= PAGE, |pages| pages > number);
     let changed = last.get("date_modified_gmt").and_then(Value::as_str);
-    let changed_ms = changed.and_then(|at| channels::time::utc(at).ok()).unwrap_or(0);
+    let changed_ms = changed.and_then(|at| parsing::time::utc(at).ok()).unwrap_or(0);
     let on = if changed_ms / 1_000 > since_ms / 1_000 {
         format!("{changed_ms}/1")
     } else {
@@ -269,13 +269,13 @@ mod tests {
 
     /// A store whose orders are (id, time of the last change in seconds).
     fn store(orders: &Mutex<Vec<(u64, u64)>>, asked: &FakeRequest) -> (String, usize) {
-        let after = channels::time::utc(&parameter(asked, "modified_after")).unwrap() / 1000;
+        let after = parsing::time::utc(&parameter(asked, "modified_after")).unwrap() / 1000;
         let page: usize = parameter(asked, "page").parse().unwrap();
         let mut orders = orders.lock().unwrap();
         orders.sort_by_key(|(id, changed)| (*changed, *id));
         let found: Vec<_> = orders.iter().filter(|(_, changed)| *changed > after).collect();
         let shown = found.iter().skip((page - 1) * 100).take(100).map(|(id, changed)| {
-            let at = base::clock::rfc3339(changed * 1000);
+            let at = runtime::clock::rfc3339(changed * 1000);
             json!({ "id": id, "date_modified_gmt": &at[..19] })
         });
         (json!(shown.collect::<Vec<_>>()).to_string(), found.len().div_ceil(100))

@@ -3,7 +3,7 @@
 use std::future::ready;
 use std::time::Duration;
 
-use channels::site::Sites;
+use parsing::site::Sites;
 
 use super::quantities::WoocommerceClient;
 use super::source::WoocommerceSource;

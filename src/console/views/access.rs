@@ -8,7 +8,7 @@ use crate::filters;
 use crate::reply::{self, Done, Outcome, Rejection};
 use crate::visit::Visit;
 use client::calls;
-use model::credentials::{AccessEntry, AccessKind};
+use schema::credentials::{AccessEntry, AccessKind};
 
 pub(super) const ROUTES: &[Route] = routes![
     page "people/access" => page,

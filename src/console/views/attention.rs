@@ -9,17 +9,17 @@ use crate::filters::{self, address, counted, grouped, isolated};
 use crate::reply::{Done, Outcome, Rejection, page, parts};
 use crate::visit::{Visit, header};
 use client::calls;
-use model::OpenEnum;
-use model::attention::{
+use schema::OpenEnum;
+use schema::attention::{
     AttentionGroup, AttentionItem, AttentionKind, AttentionList, AttentionQuery, HideRequest,
     UnhideRequest,
 };
-use model::channels::{PushRequest, PushSwitch};
-use model::conditions::{Action, Code, Severity};
-use model::errors::worded;
-use model::manage::ChannelEdit;
-use model::orders::{ClosingOutcome, OrderClosing};
-use model::queue::{Concerned, DELIVERIES_TOPIC, Redrive};
+use schema::channels::{PushRequest, PushSwitch};
+use schema::conditions::{Action, Code, Severity};
+use schema::errors::worded;
+use schema::manage::ChannelEdit;
+use schema::orders::{ClosingOutcome, OrderClosing};
+use schema::queue::{Concerned, DELIVERIES_TOPIC, Redrive};
 
 pub(super) const ROUTES: &[Route] = routes![
     page "attention" => list,
@@ -127,7 +127,7 @@ fn operator_link(item: &AttentionItem) -> Option<Button> {
     let mut texts = item.reason.iter().chain([&item.cure]);
     let has_codes = !item.reason_codes.is_empty() || !item.cure_codes.is_empty();
     let is_reworded = item.channel.is_none()
-        && (has_codes || texts.any(|text| model::labels::labelled(text) != *text));
+        && (has_codes || texts.any(|text| schema::labels::labelled(text) != *text));
     (is_reworded || !hint.is_empty()).then(|| link("Technical details", "system/health", &[]))
 }
 

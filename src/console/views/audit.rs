@@ -7,8 +7,8 @@ use crate::filters;
 use crate::reply::{Done, Outcome, page};
 use crate::visit::Visit;
 use client::calls;
-use model::audits::{AuditDetails, AuditFinding, AuditOverview, AuditQuery, AuditStatus};
-use model::page::ListPage;
+use schema::audits::{AuditDetails, AuditFinding, AuditOverview, AuditQuery, AuditStatus};
+use schema::page::ListPage;
 
 pub(super) const ROUTES: &[Route] = routes![page "audit" => show, action "audit/start" => start];
 

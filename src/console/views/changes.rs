@@ -9,10 +9,10 @@ use crate::reply::{self, Done, Outcome, Rejection, Reply};
 use crate::visit::Visit;
 use crate::wording::{capitalised, labelled, plain};
 use client::calls;
-use model::changes::{ChangeDetails, ChangeStatus, ChangeType, DryRun, Undone};
-use model::channels::ChannelDetails;
-use model::movements::MovementDetails;
-use model::page::{ListPage, Paging};
+use schema::changes::{ChangeDetails, ChangeStatus, ChangeType, DryRun, Undone};
+use schema::channels::ChannelDetails;
+use schema::movements::MovementDetails;
+use schema::page::{ListPage, Paging};
 
 pub(super) const ROUTES: &[Route] = routes![
     page "changes" => list,

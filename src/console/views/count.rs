@@ -8,7 +8,7 @@ use crate::filters;
 use crate::reply::{self, Outcome};
 use crate::visit::Visit;
 use client::calls;
-use model::stocktakes::{StocktakeStatus, StocktakeSummary};
+use schema::stocktakes::{StocktakeStatus, StocktakeSummary};
 
 pub(super) const ROUTES: &[Route] = routes![
     page "count" => page,

@@ -12,13 +12,13 @@ use crate::filters::{self, address, counted, isolated, sentence};
 use crate::reply::{self, Done, Outcome, Rejection};
 use crate::visit::{ChosenFile, Visit};
 use client::{ApiCall, calls};
-use model::changes::{
+use schema::changes::{
     FileLayout, FileQuery, ImportQuery, Imported, LayoutQuery, LocationQuery, MappingQuery,
     ReceiptDetails, ReceiptQuery, ReceiptUnits, StockImportQuery,
 };
-use model::errors::worded_each;
-use model::locations::{LocationRole, LocationType};
-use model::problem::RequestOption;
+use schema::errors::worded_each;
+use schema::locations::{LocationRole, LocationType};
+use schema::problem::RequestOption;
 
 /// Differences and lines that a preview shows.
 pub(super) const ROWS_MAX: usize = 300;

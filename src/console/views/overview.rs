@@ -8,12 +8,12 @@ use crate::filters::{self, counted};
 use crate::reply::{self, Outcome, Rejection};
 use crate::visit::Visit;
 use client::calls;
-use model::OpenEnum;
-use model::attention::{AttentionKind, AttentionList};
-use model::conditions::Code;
-use model::page::ListPage;
-use model::reorder::ReorderLine;
-use model::report::{SalesReport, ShopFigures, StockValue, ValueQuery};
+use schema::OpenEnum;
+use schema::attention::{AttentionKind, AttentionList};
+use schema::conditions::Code;
+use schema::page::ListPage;
+use schema::reorder::ReorderLine;
+use schema::report::{SalesReport, ShopFigures, StockValue, ValueQuery};
 
 pub(super) const ROUTES: &[Route] = routes![
     page "overview" => page,

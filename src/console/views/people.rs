@@ -8,8 +8,8 @@ use crate::filters::{self, isolated};
 use crate::reply::{self, Done, Outcome, Rejection};
 use crate::visit::{Visit, header};
 use client::{ApiCall, calls};
-use model::access::{NewUser, UserDetails, UserEdit, UserInvitation};
-use model::totp::TotpStatus;
+use schema::access::{NewUser, UserDetails, UserEdit, UserInvitation};
+use schema::totp::TotpStatus;
 
 pub(super) const ROUTES: &[Route] = routes![
     page "people" => page,

@@ -9,9 +9,9 @@ use crate::filters::{self, address, isolated};
 use crate::reply::{self, Outcome, Rejection};
 use crate::visit::{Visit, whole};
 use client::calls;
-use model::documents::{DocumentAction, DocumentLineInput, DocumentRequest};
-use model::page::ListPage;
-use model::reorder::{ReorderLine, ReorderQuery};
+use schema::documents::{DocumentAction, DocumentLineInput, DocumentRequest};
+use schema::page::ListPage;
+use schema::reorder::{ReorderLine, ReorderQuery};
 
 #[derive(Template)]
 #[template(path = "purchase.html")]

@@ -9,11 +9,11 @@ use crate::filters::{self, isolated};
 use crate::reply::{self, Done, Outcome, Rejection};
 use crate::visit::{Visit, whole};
 use client::calls;
-use model::documents::{
+use schema::documents::{
     DocumentAction, DocumentDetails, DocumentLineDetails, DocumentLineInput, DocumentQuery,
     DocumentRequest, DocumentResult, DocumentStatus, DocumentType, DocumentsQuery,
 };
-use model::page::{ListPage, Paging};
+use schema::page::{ListPage, Paging};
 
 pub(super) const ROUTES: &[Route] = routes![page "receive" => page, action "receive/act" => act];
 

@@ -8,8 +8,8 @@ use crate::filters;
 use crate::reply::{Outcome, page};
 use crate::visit::Visit;
 use client::calls;
-use model::page::ListPage;
-use model::reorder::{DAYS_DEFAULT, ReorderExportQuery, ReorderLine, ReorderQuery};
+use schema::page::ListPage;
+use schema::reorder::{DAYS_DEFAULT, ReorderExportQuery, ReorderLine, ReorderQuery};
 
 pub(super) const ROUTES: &[Route] = routes![
     page "reorder" => list,

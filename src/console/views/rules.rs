@@ -14,7 +14,7 @@ use crate::filters::{self, address};
 use crate::reply::{self, Done, Outcome, Rejection};
 use crate::visit::{Visit, whole};
 use client::calls;
-use model::changes::{DryRun, Preview};
+use schema::changes::{DryRun, Preview};
 
 pub(super) const ROUTES: &[Route] = routes![page "rules" => page, action "rules" => save];
 

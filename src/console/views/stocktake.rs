@@ -10,10 +10,10 @@ use crate::filters::{self, address, counted, grouped, isolated, sentence};
 use crate::reply::{self, Done, Outcome, Rejection};
 use crate::visit::Visit;
 use client::calls;
-use model::changes::DryRun;
-use model::errors::worded_each;
-use model::page::Paging;
-use model::stocktakes::{
+use schema::changes::DryRun;
+use schema::errors::worded_each;
+use schema::page::Paging;
+use schema::stocktakes::{
     ApplyStocktakeQuery, NewCounts, NewStocktake, StocktakeDetails, StocktakeLine, StocktakeQuery,
     StocktakeStatus, StocktakeSummary,
 };

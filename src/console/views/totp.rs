@@ -10,7 +10,7 @@ use crate::filters::isolated;
 use crate::reply::{self, Done, Outcome, Rejection};
 use crate::visit::Visit;
 use client::calls;
-use model::totp::{TotpActivation, TotpRemoval, TotpSetup};
+use schema::totp::{TotpActivation, TotpRemoval, TotpSetup};
 
 /// The white margin that scanners need, in squares.
 const QUIET_ZONE: i32 = 4;

@@ -35,9 +35,9 @@ use tokio_util::sync::CancellationToken;
 use crate::credentials::ClusterKeys;
 use crate::metrics::NodeMetrics;
 use crate::replica::cluster_view::{ClusterMember, ClusterView as _};
-use base::clock::rfc3339;
 use config::{Config, cron};
 use room::Room;
+use runtime::clock::rfc3339;
 
 pub use guard::Guard;
 pub use layers::{BackupKeys, BackupLayers, WRONG_RECOVERY_KEY, is_backup};
@@ -252,7 +252,7 @@ impl Maker {
         let keep = self.settings.keep().unwrap_or(usize::MAX);
         let (keys, guard) = (self.keys().map_err(io::Error::other)?, self.guard.clone());
         let delete = move || room.make(&backups, keep, |path| scan(path, &keys, &guard).is_ok());
-        base::task::blocking(delete).await.map_err(io::Error::other)?
+        runtime::task::blocking(delete).await.map_err(io::Error::other)?
     }
 
     /// The start of this node's file names. Nodes may share a directory.

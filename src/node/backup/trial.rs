@@ -23,7 +23,7 @@ pub async fn try_target(settings: &BackupConfig) -> Result<(), String> {
             return bucket.try_out(NAME, settings.keep().is_some()).await;
         }
         let dir = settings.dir();
-        let tried = base::task::blocking(move || try_directory(&dir)).await;
+        let tried = runtime::task::blocking(move || try_directory(&dir)).await;
         tried.map_err(io::Error::other).flatten().map_err(|error| {
             format!(
                 "{error}. Choose a folder with free space to which the stockraft service may write"

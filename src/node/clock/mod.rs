@@ -1,4 +1,4 @@
-//! Decides when a node follows a [jump](base::clock) of its machine's clock. `docs/operate/clocks.md` has the rules.
+//! Decides when a node follows a [jump](runtime::clock) of its machine's clock. `docs/operate/clocks.md` has the rules.
 //!
 //! Cluster time cannot go back: it is stored in most tables, and expired entries are gone. So a jump is doubted before it
 //! is used, and is not repaired afterwards.
@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use base::clock::{self, ClockJump, STEP_MS_MAX, rfc3339};
 use cluster::Role;
 use parking_lot::Mutex;
+use runtime::clock::{self, ClockJump, STEP_MS_MAX, rfc3339};
 use state::Command;
 use state::limits::{DAY_MS, MINUTE_MS};
 

@@ -55,7 +55,7 @@ mod tests {
     use super::next;
 
     fn at(time: &str) -> u64 {
-        channels::time::rfc3339(time).unwrap()
+        parsing::time::rfc3339(time).unwrap()
     }
 
     // A schedule that is misread fires at the wrong hour, or at the same time forever.

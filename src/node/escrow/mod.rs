@@ -40,9 +40,9 @@ use tokio_util::sync::CancellationToken;
 use crate::inbox::{Inbox, InboxError, RecordStore};
 use crate::metrics::NodeMetrics;
 use crate::replica::cluster_view::{ClusterMember, ClusterView};
-use base::task;
 use book::QuotaJournal;
 use connectors::key;
+use runtime::task;
 
 /// Shortest pause between two checks for expired reservations and idle quotas.
 const PAUSE: Duration = Duration::from_secs(1);

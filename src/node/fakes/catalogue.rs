@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use channels::catalogue::{CataloguePage, ChangedProducts, LookupResult, ProductOutline};
+use parsing::catalogue::{CataloguePage, ChangedProducts, LookupResult, ProductOutline};
 use state::links::catalogue::Product;
 
 #[derive(Default)]

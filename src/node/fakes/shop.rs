@@ -5,9 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use channels::ParseResult;
-use channels::catalogue::{CataloguePage, ChangedProducts, LookupResult};
-use channels::poll::{PolledRecord, RecordsPage};
 use connectors::api::{ApiError, gate};
 use connectors::compared::UNKNOWN;
 use connectors::pushed::FEED_ROWS_MIN;
@@ -17,6 +14,9 @@ use connectors::{
 };
 use memory_shop::MemoryShop;
 use parking_lot::{Mutex, MutexGuard};
+use parsing::ParseResult;
+use parsing::catalogue::{CataloguePage, ChangedProducts, LookupResult};
+use parsing::poll::{PolledRecord, RecordsPage};
 use state::NodeId;
 use tokio::time::{Instant, sleep};
 

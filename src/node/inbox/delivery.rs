@@ -1,6 +1,6 @@
 //! Turns an authentic request into a [`Delivery`] with the messages that it publishes, or into nothing.
 
-use channels::{ParseResult, Parsed, personal};
+use parsing::{ParseResult, Parsed, personal};
 use sha2::{Digest, Sha256};
 use state::command::{Delivery, Fact};
 use state::erp::ErpFact;

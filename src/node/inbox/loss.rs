@@ -5,8 +5,8 @@
 
 use std::path::Path;
 
-use base::clock::{now_ms, rfc3339};
 use cluster::durable::{Db, DbError, Mark, RecordSize, WriteBatch, beside};
+use runtime::clock::{now_ms, rfc3339};
 use state::limits::DAY_MS;
 
 use super::QUOTA_JOURNAL;

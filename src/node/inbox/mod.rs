@@ -42,7 +42,7 @@ use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::metrics::NodeMetrics;
 use crate::planted::{self, Bug};
-use base::clock;
+use runtime::clock;
 
 pub use loss::InboxLoss;
 use record::{QuotaPosition, SegmentRecord, segment_key};

@@ -26,9 +26,9 @@ use tokio_util::task::TaskTracker;
 
 use crate::listen::room::SharedCapacity;
 use crate::tls::ListenerTls;
-use base::http::Caller;
 pub use body::ClientBody;
 use body::Unread;
+use runtime::http::Caller;
 
 /// Most bytes of request line and headers together. Beyond it, hyper answers 431.
 const HEAD_BYTES_MAX: usize = 32 * 1024;

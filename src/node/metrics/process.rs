@@ -9,7 +9,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 
-use base::clock;
+use runtime::clock;
 
 type Bytes = Gauge<u64, AtomicU64>;
 

@@ -7,7 +7,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use state::State;
 
-use base::clock;
+use runtime::clock;
 use state::queue::backlog::GroupBacklog;
 
 use super::registry::MetricRegistry;

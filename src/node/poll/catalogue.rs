@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use base::Backoff;
-use channels::catalogue::{CataloguePage, LookupResult};
-use channels::{ParseResult, Parsed};
 use connectors::api::budget::{Priority, with_priority};
+use parsing::catalogue::{CataloguePage, LookupResult};
+use parsing::{ParseResult, Parsed};
+use runtime::Backoff;
 use state::channel::connections::Stage;
 use state::command::Fact;
 use state::links::catalogue::{CatalogueFact, Presence, Product};

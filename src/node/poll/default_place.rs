@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use base::Backoff;
+use runtime::Backoff;
 use tokio::time::sleep;
 
 use super::{Poller, RETRY_DELAY, RETRY_DELAY_MAX};

@@ -9,8 +9,8 @@
 
 use std::time::Duration;
 
-use channels::ParseResult;
-use channels::poll::PolledRecord;
+use parsing::ParseResult;
+use parsing::poll::PolledRecord;
 use state::command::Fact;
 use state::order::{LineImage, Order, OrderId, OrderLine, Removal};
 use tokio::time::Instant;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use base::Backoff;
+use runtime::Backoff;
 use state::Millis;
 use tokio::time::Instant;
 

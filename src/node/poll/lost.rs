@@ -2,7 +2,7 @@
 //!
 //! The node does so itself, because the channel's home does not know of the loss. The cursor of the full polls does not move.
 
-use base::Backoff;
+use runtime::Backoff;
 use state::channel::connections::Stage;
 use state::limits::HOUR_MS;
 use tokio::time::sleep;

@@ -7,10 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use base::Backoff;
-use channels::managed::ManagedLevel;
 use connectors::api::ApiError;
 use connectors::managed::{ManagedLevels, ManagedPlace, ManagedPlaces, ManagedStock};
+use parsing::managed::ManagedLevel;
+use runtime::Backoff;
 use state::Data;
 use state::channel::connections::Stage;
 use state::command::Fact;

@@ -62,14 +62,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::Backoff;
-use channels::poll::{PolledRecord, RecordsPage};
-use channels::{ParseResult, Parsed};
 use cluster::durable::Db;
 use cluster::{Clock, NodeStatus, Role};
 use futures::future::try_join_all;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
+use parsing::poll::{PolledRecord, RecordsPage};
+use parsing::{ParseResult, Parsed};
+use runtime::Backoff;
 use sha2::{Digest, Sha256};
 use state::channel::connections::Stage;
 use state::command::{Delivery, Fact};

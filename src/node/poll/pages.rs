@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use channels::poll::RecordsPage;
+use parsing::poll::RecordsPage;
 use sha2::{Digest, Sha256};
 use state::Key;
 

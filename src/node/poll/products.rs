@@ -9,10 +9,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use base::Backoff;
-use channels::catalogue::{ChangedProducts, ProductOutline};
-use channels::listings::alone;
 use connectors::api::budget::{Priority, with_priority};
+use parsing::catalogue::{ChangedProducts, ProductOutline};
+use parsing::listings::alone;
+use runtime::Backoff;
 use state::channel::connections::Stage;
 use state::command::Fact;
 use state::limits::{DAY_MS, WANTED_LISTINGS_MAX};

@@ -9,11 +9,11 @@
 
 use std::time::Duration;
 
-use base::Backoff;
 use config::ChannelConfig;
 use connectors::ChannelKind;
 use connectors::api::ApiError;
 use connectors::kind::{QuickPolling, WebhookDelay};
+use runtime::Backoff;
 use state::Millis;
 use state::channel::Definition;
 use state::limits::{DAY_MS, SECOND_MS};

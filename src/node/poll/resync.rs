@@ -3,8 +3,8 @@
 //!
 //! A resync that is cut short begins again, here or on another node. The orders that it has replaced agree by then.
 
-use channels::ParseResult;
 use connectors::erp::Erp;
+use parsing::ParseResult;
 use state::command::Fact;
 use state::erp::{DatabaseEvent, DatabaseStage, ErpDatabase, ErpFact, OrderDelivery, RecordMarks};
 use state::order::{Order, OrderId};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use base::Backoff;
+use runtime::Backoff;
 
 use super::erp::StockSweep;
 use super::pages::PagesRead;

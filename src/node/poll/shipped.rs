@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use channels::ParseResult;
-use channels::poll::PolledRecord;
 use futures::future::try_join_all;
+use parsing::ParseResult;
+use parsing::poll::PolledRecord;
 use state::command::Fact;
 use state::limits::MINUTE_MS;
 use state::listing::{Class, Listing};

@@ -1,7 +1,7 @@
 //! The parts of a catalogue that fail. A reading goes around them, so that the rest is linked.
 
-use channels::catalogue::SkippedPart;
 use connectors::api::ApiError;
+use parsing::catalogue::SkippedPart;
 use state::State;
 use state::links::catalogue::{CatalogueItem, Product, Tracking};
 use state::links::names::ItemId;

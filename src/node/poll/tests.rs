@@ -417,8 +417,8 @@ fn amazon_order(id: &str, placed: u64, changed: u64, shipped: i64) -> Fact {
     let item = json!({ "orderItemId": "1", "quantityOrdered": 2, "product": { "sellerSku": "MUG" },
         "fulfillment": { "quantityFulfilled": shipped } });
     let status = if shipped == 0 { "UNSHIPPED" } else { "SHIPPED" };
-    let body = json!({ "order": { "orderId": id, "createdTime": base::clock::rfc3339(placed), "orderItems": [item],
-        "lastUpdatedTime": base::clock::rfc3339(changed), "fulfillment": { "fulfillmentStatus": status } } });
+    let body = json!({ "order": { "orderId": id, "createdTime": runtime::clock::rfc3339(placed), "orderItems": [item],
+        "lastUpdatedTime": runtime::clock::rfc3339(changed), "fulfillment": { "fulfillmentStatus": status } } });
     let record = connectors::amazon::parser::poll::order(body.to_string().as_bytes()).unwrap();
     let ParseResult::Facts(mut facts) = record.understood else { panic!("{body}") };
     facts.remove(0)
@@ -457,7 +457,7 @@ async fn a_skipped_shopify_order_moves_only_its_restock() {
     let cluster = &bench.poller.cluster;
     let on_hand = || cluster.read_state(|state| state.data().level("MUG", "main").unwrap().on_hand);
     cluster.record(&[cluster.movement(state::ledger::MovementKind::Receipt, "MUG", 10)]);
-    let (old, now) = ("2026-11-10T00:00:00Z", base::clock::rfc3339(NOW));
+    let (old, now) = ("2026-11-10T00:00:00Z", runtime::clock::rfc3339(NOW));
     let units = |quantity: i64| {
         let line = json!({ "lineItem": { "id": "gid://shopify/LineItem/1" }, "quantity": quantity, "restockType": "RETURN" });
         json!({ "nodes": [line], "pageInfo": { "hasNextPage": false } })

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use base::Backoff;
 use connectors::connect::Subscribing;
 use connectors::settings::canonical_url;
+use runtime::Backoff;
 use state::Command;
 use state::channel::connections::{ChannelWatch, ConnectionEvent, SubscriptionCheck};
 use state::channel::webhook_route::RouteEvent;
@@ -49,7 +49,7 @@ fn ending(channel: &ChannelConfig, now: u64) -> Option<String> {
     } else {
         "put it into the config file, with its credential_ends".into()
     };
-    let (time, verb) = (base::clock::rfc3339(ends), if ends <= now { "ended" } else { "ends" });
+    let (time, verb) = (runtime::clock::rfc3339(ends), if ends <= now { "ended" } else { "ends" });
     let day = time.split('T').next().unwrap_or_default();
     Some(format!(
         "a credential {verb} on {day}, and then nothing is polled or pushed. Get a new one, and {fix}"
@@ -219,7 +219,7 @@ mod tests {
             ("secret", "the secret of the webhooks"),
         ]);
         let channel = settings.channel("shop", connectors::shopify::KIND).unwrap();
-        let at = channels::time::rfc3339("2027-04-16T15:00:00Z").unwrap();
+        let at = parsing::time::rfc3339("2027-04-16T15:00:00Z").unwrap();
         assert_eq!(announced_retirement(&channel, at - 91 * DAY_MS), None);
         assert_eq!(announced_retirement(&channel, at - 90 * DAY_MS), Some(("2026-04", at)));
     }

@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
-use base::Backoff;
 use connectors::api::budget::{self, Priority, Work};
 use parking_lot::Mutex;
+use runtime::Backoff;
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 use tokio::time::Instant;

@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use base::Backoff;
 use parking_lot::Mutex;
+use runtime::Backoff;
 use tokio::time::Instant;
 
 use connectors::{QuantityRow, RowOutcome};

@@ -9,7 +9,7 @@ use state::messages::{
 };
 use utoipa::ToSchema;
 
-use base::clock::rfc3339;
+use runtime::clock::rfc3339;
 
 /// A message of `stock.changed`: all levels of a SKU after a change.
 #[derive(Serialize, ToSchema)]

@@ -21,7 +21,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::planted::{self, Bug};
 use crate::replica::cluster_view::ClusterView;
-use base::task;
+use runtime::task;
 
 /// Batches that are being committed at once.
 const BATCHES: u32 = 4;

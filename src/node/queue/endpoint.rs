@@ -21,10 +21,10 @@ use crate::queue::client::TopicsClient;
 use crate::queue::notice::body_of;
 use crate::replica::cluster_view::{ClusterMember, ClusterView};
 use crate::replica::history;
-use base::Backoff;
-use base::http::retry_after_within_ms;
 use config::EndpointConfig;
 use connectors::api::{ApiCall, ChannelApi};
+use runtime::Backoff;
+use runtime::http::retry_after_within_ms;
 
 /// How often this node checks for messages while nothing is applied.
 const IDLE: Duration = Duration::from_secs(1);

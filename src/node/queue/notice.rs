@@ -5,7 +5,7 @@ use state::command::reply::StoredContent;
 use state::notices::{self, NoticeEvent};
 use utoipa::ToSchema;
 
-use base::clock::rfc3339;
+use runtime::clock::rfc3339;
 
 /// An event that an operator should know, such as a shortage that begins or ends.
 #[derive(Serialize, ToSchema)]

@@ -133,7 +133,7 @@ impl Rotator {
         bytes: Vec<u8>,
     ) -> Result<(), String> {
         let (this, step, node) = (self.clone(), rotation.step, self.config.node.id);
-        let installed = base::task::blocking(move || this.install(&bytes, step)).await;
+        let installed = runtime::task::blocking(move || this.install(&bytes, step)).await;
         let outcome = installed.map_err(|error| error.to_string())?;
         if outcome.is_ok() {
             tracing::info!(?step, "a step of the key rotation is done");

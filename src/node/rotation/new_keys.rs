@@ -14,7 +14,7 @@ use state::machine::trust::{KeyIds, RotationStep};
 use crate::credentials::ClusterKeys;
 use crate::replica::{self, Shared};
 use crate::tls::{PemPair, authority_of};
-use base::clock::machine_ms;
+use runtime::clock::machine_ms;
 use types::errors::ErrorCode;
 
 const NO_CA_KEY: &str = ErrorCode::CaKeyMissing.text();

@@ -92,7 +92,7 @@ pub(crate) async fn invite_owner(admin: api::AdminApi) {
         Ok(path) => {
             let (link, file) =
                 (format!("{node}{path}"), admin.config.node.data_dir.join(OWNER_LINK));
-            base::terminal::print_line(&format!("Create the owner's login: {link}"));
+            runtime::terminal::print_line(&format!("Create the owner's login: {link}"));
             if let Err(error) = durable::write_private(&file, link.as_bytes()) {
                 tracing::warn!(%error, "{OWNER_LINK} cannot be written");
             }

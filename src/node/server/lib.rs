@@ -18,10 +18,6 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use api::AdminParts;
-use base::clock;
-use base::http::Authorities;
-use base::task;
-use base::terminal::StopSignals;
 use config::{ChannelConfig, Config, Millis};
 use connectors::api::ChannelApi;
 use connectors::source::{CountedSince, HasPlaces, IsMaster, LedgerView};
@@ -50,6 +46,10 @@ use node::rotation::{self, RemovalRules};
 use node::scrub::Scrubber;
 use node::sqs::{self, Consumer, MessageHandler, MessageResult};
 use node::tls::{ListenerTls, NodeTls};
+use runtime::clock;
+use runtime::http::Authorities;
+use runtime::task;
+use runtime::terminal::StopSignals;
 
 use data_dir::DataDir;
 pub use first_start::{FirstStart, OWNER_LINK};
@@ -403,7 +403,7 @@ impl Sources<'_> {
 /// Stores the messages of a channel's queue.
 struct Keeper {
     channel: String,
-    parse: fn(&[u8]) -> channels::Parsed,
+    parse: fn(&[u8]) -> parsing::Parsed,
     intake: Intake,
 }
 

@@ -14,7 +14,6 @@ use tokio_util::task::TaskTracker;
 
 use super::{STOP, Sources, follow_outgoing, outgoing_authorities, router};
 use api::{AdminApi, AdminParts};
-use base::task;
 use config::{ChannelConfig, Config, SettingScope, WrittenSettings};
 use node::backup;
 use node::identity;
@@ -29,6 +28,7 @@ use node::replica::lull::Lull;
 use node::rotation::Rotator;
 use node::webhook::issuers::Issuers;
 use node::webhook::{self, WebhookServer};
+use runtime::task;
 use state::Command;
 use state::channel::connections::Connection;
 

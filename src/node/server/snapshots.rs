@@ -6,11 +6,11 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use base::{Backoff, task};
 use cluster::{Role, durable};
 use config::Config;
 use node::replica;
 use node::replica::cluster_view::{ClusterMember, ClusterView as _};
+use runtime::{Backoff, task};
 use state::Command;
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;

@@ -44,7 +44,7 @@ async fn one_call_finds_an_unpaid_purchase_in_seller_hub() {
     let (client, all) = (connect(&shop), addresses(&shop));
     assert_eq!(client.read_list(&all, None).await.unwrap(), [Some(3); 10]);
     shop.sell(&[("SKU-201", 1)]).unwrap();
-    for since_ms in [None, Some(base::clock::now_ms() - 600_000)] {
+    for since_ms in [None, Some(runtime::clock::now_ms() - 600_000)] {
         let calls = shop.quota_use()["trading"].calls;
         assert_eq!(client.read_list(&all, since_ms).await.unwrap()[0], Some(2));
         assert_eq!(shop.quota_use()["trading"].calls, calls + 1);

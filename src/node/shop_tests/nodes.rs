@@ -133,7 +133,7 @@ impl Shop {
 
 /// A cluster that knows the channel and its listings.
 pub(super) fn founded(shop: &Shop, channel: &ChannelConfig, skus: &[&str]) -> FakeCluster {
-    let log = FakeCluster::new(base::clock::now_ms());
+    let log = FakeCluster::new(runtime::clock::now_ms());
     log.apply(Command::PutLocations(vec!["main".into()]));
     let definition = channel.definition(0);
     log.apply(Command::PutChannel { name: "shop".into(), definition });

@@ -19,9 +19,9 @@ use prometheus_client::metrics::counter::Counter;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use base::Backoff;
 use connectors::api::{ApiError, Credential};
 use queue::{ReceivedMessage, SqsQueue};
+use runtime::Backoff;
 
 /// The pause after a failure.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));

@@ -15,8 +15,8 @@ use serde_json::{Value, json};
 
 use super::SqsSettings;
 use crate::sigv4::{self, Signer};
-use base::clock;
 use connectors::api::{ApiCall, ApiError, ChannelApi, HttpResponse, quoted};
+use runtime::clock;
 
 /// Most messages of one receive or one batch, as SQS allows.
 const BATCH_MAX: usize = 10;
@@ -186,7 +186,7 @@ impl SqsQueue {
 }
 
 fn read<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, ApiError> {
-    channels::json::read(body).map_err(ApiError::Unreadable)
+    parsing::json::read(body).map_err(ApiError::Unreadable)
 }
 
 /// The body of a success, or the error that the answer's error name stands for. The name decides before the status

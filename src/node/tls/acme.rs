@@ -20,10 +20,10 @@ use rustls::sign::CertifiedKey;
 
 use super::identity::{Identity, provider};
 use super::listener::Challenges;
-use base::http::{Https, https, root};
 use config::AcmeConfig;
 use connectors::api::quoted;
 use connectors::key;
+use runtime::http::{Https, https, root};
 
 /// The directory in `data_dir` for accounts and certificates.
 const DIR: &str = "acme";

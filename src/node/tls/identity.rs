@@ -13,7 +13,7 @@ use rustls::sign::CertifiedKey;
 use state::Millis;
 use state::limits::{DAY_MS, SECOND_MS};
 
-use base::clock::rfc3339;
+use runtime::clock::rfc3339;
 
 /// The longest time before its end in which a certificate counts as ending.
 const ENDING_MS_MAX: Millis = 30 * DAY_MS;

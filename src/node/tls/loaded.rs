@@ -10,8 +10,8 @@ use state::Millis;
 use super::acme;
 use super::authority::Authority;
 use super::identity::{Identity, Validity, chain};
-use base::clock::rfc3339;
 use config::{Config, ListenerTlsConfig, PeerTlsConfig};
+use runtime::clock::rfc3339;
 use types::errors::{self, ErrorCode};
 
 /// The use of a certificate.

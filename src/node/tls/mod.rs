@@ -26,11 +26,11 @@ use tokio_util::sync::CancellationToken;
 
 use acme::OrderFailure;
 pub use authority::{Authority, PemPair};
-use base::clock::{machine_ms, rfc3339};
 use config::{AcmeConfig, Config};
 pub use identity::Validity;
 pub use listener::ListenerTls;
 pub use loaded::{CertificateStatus, Certificates, Loaded, Purpose, authority_of};
+use runtime::clock::{machine_ms, rfc3339};
 
 /// The longest time between two looks at the files and the clock.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);

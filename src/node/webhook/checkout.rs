@@ -5,15 +5,15 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use base::clock;
-use base::http::Caller;
-use channels::signature::{self, Scheme, SignatureVerdict};
-use channels::{BadSignature, Verified};
 use cluster::codec;
 use config::{ChannelConfig, Config};
 use connectors::kind::CheckoutSupport;
 use connectors::settings::canonical_url;
 use hyper::{Method, Request, StatusCode, Uri};
+use parsing::signature::{self, Scheme, SignatureVerdict};
+use parsing::{BadSignature, Verified};
+use runtime::clock;
+use runtime::http::Caller;
 use serde_json::json;
 use state::sync::checkout::{CheckoutStep, CheckoutVerdict};
 use state::{Command, Data, Reply};
@@ -37,7 +37,7 @@ pub fn secrets(data: &Data, channel: &ChannelConfig) -> Vec<String> {
         None => channel.name.clone(),
     };
     let own = channel.secrets.iter();
-    own.filter_map(|secret| channels::checkout::secret(&label, secret.expose())).collect()
+    own.filter_map(|secret| parsing::checkout::secret(&label, secret.expose())).collect()
 }
 
 /// The addresses of a channel's checkout at all nodes, that of its webhooks first.
@@ -116,7 +116,7 @@ impl WebhookServer {
         channel: &ChannelConfig,
         body: Verified<'_>,
     ) -> Result<WebhookResponse, WebhookResponse> {
-        let request = channels::checkout::parse(body, clock::machine_ms())
+        let request = parsing::checkout::parse(body, clock::machine_ms())
             .map_err(|reason| refuse(StatusCode::BAD_REQUEST, &reason))?;
         // The shop needs its time for another region.
         if !self.cluster.status().reaches_leader() {

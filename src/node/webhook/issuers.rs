@@ -1,20 +1,20 @@
 //! The issuers of the public keys that some channels sign with: a channel's API, and the hosts of SNS. Their keys are cached
 //! in keyrings.
 //!
-//! Only URLs and ids that `channels::signature::wanted` allowed are fetched, and no redirect is followed.
+//! Only URLs and ids that `parsing::signature::wanted` allowed are fetched, and no redirect is followed.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use channels::signature::{Key, MissingKey, SnsCertificates};
+use parsing::signature::{Key, MissingKey, SnsCertificates};
 
 use crate::webhook::keyring::{Fetch, KeyLookup, KeyNames, Keyring, KeyringLimits};
-use base::clock;
 use config::ChannelConfig;
 use connectors::api::{ApiCall, ChannelApi};
 use connectors::kind::KeyIssuer;
+use runtime::clock;
 
 /// How long SNS's certificates are used before they are fetched again.
 const SNS_LIFE: Duration = Duration::from_secs(24 * 3600);

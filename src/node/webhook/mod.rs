@@ -7,8 +7,6 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Instant;
 
 use bytes::Bytes;
-use channels::signature::{self, Scheme, SignatureVerdict};
-use channels::{Parsed, site};
 use futures::future::BoxFuture;
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt as _, Full};
@@ -17,6 +15,8 @@ use hyper::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue, RETRY_AFTER};
 use hyper::http::request::Parts;
 use hyper::service::service_fn;
 use hyper::{HeaderMap, Method, Request, Response, StatusCode, Uri};
+use parsing::signature::{self, Scheme, SignatureVerdict};
+use parsing::{Parsed, site};
 use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -33,11 +33,11 @@ use crate::replica::lull::Lull;
 use crate::replica::{self, KnownChannels};
 use crate::webhook::issuers::Issuers;
 use crate::webhook::keyring::KeyLookup;
-use base::clock;
-use base::http::Caller;
 use config::{ChannelConfig, Config};
 use connectors::ChannelKind;
 use connectors::kind::Challenge;
+use runtime::clock;
+use runtime::http::Caller;
 
 pub mod announce;
 mod body;
@@ -263,19 +263,18 @@ impl WebhookServer {
     async fn verify<'a>(
         &self,
         channel: &ChannelConfig,
-        request: &channels::SignedRequest<'a>,
+        request: &parsing::SignedRequest<'a>,
     ) -> Result<SignatureVerdict<'a>, WebhookResponse> {
-        let refused = |refused: channels::BadSignature| {
-            refuse(StatusCode::UNAUTHORIZED, &refused.to_string())
-        };
+        let refused =
+            |refused: parsing::BadSignature| refuse(StatusCode::UNAUTHORIZED, &refused.to_string());
         let scheme: &Scheme =
-            channel.scheme.as_deref().ok_or(channels::BadSignature).map_err(refused)?;
+            channel.scheme.as_deref().ok_or(parsing::BadSignature).map_err(refused)?;
         let missing_key = signature::missing_key(scheme, request).map_err(refused)?;
         let key = match missing_key {
             None => None,
             Some(missing_key) => match self.issuers.find(&channel.name, &missing_key).await {
                 KeyLookup::Known(key) => Some(key),
-                KeyLookup::Unknown => return Err(refused(channels::BadSignature)),
+                KeyLookup::Unknown => return Err(refused(parsing::BadSignature)),
                 KeyLookup::Unavailable => {
                     return Err(retry_later("the signer's key cannot be had now"));
                 }
@@ -344,8 +343,8 @@ impl WebhookServer {
     }
 }
 
-fn signed<'a>(head: &'a Parts, body: &'a [u8]) -> channels::SignedRequest<'a> {
-    channels::SignedRequest {
+fn signed<'a>(head: &'a Parts, body: &'a [u8]) -> parsing::SignedRequest<'a> {
+    parsing::SignedRequest {
         method: &head.method,
         target: head.uri.path_and_query().map_or("/", |target| target.as_str()),
         headers: &head.headers,

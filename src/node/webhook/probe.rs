@@ -4,11 +4,11 @@
 
 use std::time::Duration;
 
-use base::http::{Https, root};
-use base::reach::Reach;
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::{Method, Request, StatusCode};
+use runtime::http::{Https, root};
+use runtime::reach::Reach;
 use serde_json::{Value, json};
 
 use crate::identity;

@@ -3,8 +3,8 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use primitives::limits::{EXPIRED_PER_COMMAND_MAX, TOPICS_MAX};
-use primitives::{Id, Millis, Stamp};
+use types::limits::{EXPIRED_PER_COMMAND_MAX, TOPICS_MAX};
+use types::{Id, Millis, Stamp};
 
 use super::lists::{QueueLists, Timer};
 use super::request::{Leased, Publish, QueueRejection, QueueRequestKind, QueueResponse};

@@ -2,11 +2,11 @@
 
 use alloc::vec::Vec;
 
-use primitives::limits::{
+use types::limits::{
     CLOSED_KEYS_MAX, DELAY_MAX_MS, GROUPS_MAX, HELD_MAX, LEASE_BYTES_MAX, LEASE_MAX_MS,
     LEASE_MESSAGES_MAX, LEASE_MIN_MS, NAME_LEN_MAX, SWEPT_AT_ONCE_MAX,
 };
-use primitives::{Id, Millis};
+use types::{Id, Millis};
 
 use super::lane::Lane;
 use super::lists::Timer;

@@ -48,10 +48,10 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use primitives::collections::Visitor;
-use primitives::collections::dedup::Expiring;
-use primitives::{Id, Key, Millis};
 use serde::{Deserialize, Serialize};
+use types::collections::Visitor;
+use types::collections::dedup::Expiring;
+use types::{Id, Key, Millis};
 
 pub use dispatch::QueueWork;
 use lane::Lane;

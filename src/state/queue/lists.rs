@@ -4,8 +4,8 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
-use primitives::limits::{CLOSED_KEYS_MAX, DEAD_KEEP_MS};
-use primitives::{Id, Millis};
+use types::limits::{CLOSED_KEYS_MAX, DEAD_KEEP_MS};
+use types::{Id, Millis};
 
 use super::lane::Lane;
 use super::{Group, MessageId, Queue, StartedMessage, StartedState, Topic};

@@ -3,8 +3,8 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use primitives::Millis;
-use primitives::limits::{NAME_LEN_MAX, PAUSED_KEYS_MAX, REQUEST_MESSAGES_MAX, SCHEDULES_MAX};
+use types::Millis;
+use types::limits::{NAME_LEN_MAX, PAUSED_KEYS_MAX, REQUEST_MESSAGES_MAX, SCHEDULES_MAX};
 
 use super::lane::Lane;
 use super::request::{From, Publish, Published, QueueRejection};

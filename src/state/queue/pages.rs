@@ -10,10 +10,10 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 
-use primitives::collections::buckets::make_room;
 use serde::de::{MapAccess, Visitor};
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use types::collections::buckets::make_room;
 
 /// Numbers in one page. Copying a full page takes microseconds.
 const PAGE: u64 = 256;

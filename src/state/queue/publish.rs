@@ -3,8 +3,8 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use primitives::collections::buckets::hash_of;
-use primitives::limits::{
+use types::collections::buckets::hash_of;
+use types::limits::{
     DEDUP_IDS_MAX, DELAY_MAX_MS, MESSAGE_BYTES_MAX, NAME_LEN_MAX, QUEUE_MESSAGES_MAX,
     REQUEST_MESSAGES_MAX,
 };

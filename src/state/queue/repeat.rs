@@ -6,9 +6,9 @@
 
 use alloc::vec::Vec;
 
-use primitives::Millis;
-use primitives::limits::GRANTED_RUNS_MAX;
 use serde::{Deserialize, Serialize};
+use types::Millis;
+use types::limits::GRANTED_RUNS_MAX;
 
 use super::request::{LeaseId, Leased};
 use super::{MessageId, Topic};

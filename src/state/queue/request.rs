@@ -3,8 +3,8 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use primitives::{Key, Millis};
 use serde::{Deserialize, Serialize};
+use types::{Key, Millis};
 
 use super::lane::Lane;
 use super::settings::TopicSettings;
@@ -133,7 +133,7 @@ pub struct Publish {
     pub delay_ms: Millis,
     /// Hash of topic and dedup id. A second message with the same hash changes nothing.
     pub dedup: Option<Key>,
-    #[serde(with = "primitives::collections::bytes")]
+    #[serde(with = "types::collections::bytes")]
     pub body: Vec<u8>,
 }
 

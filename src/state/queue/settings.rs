@@ -3,10 +3,10 @@
 use alloc::format;
 use alloc::string::String;
 
-use primitives::Millis;
-use primitives::collections::buckets::hash_of;
-use primitives::limits::{DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS};
 use serde::{Deserialize, Serialize};
+use types::Millis;
+use types::collections::buckets::hash_of;
+use types::limits::{DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS};
 
 /// Settings of a topic. [`check`](Self::check) enforces the bounds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,7 +6,7 @@
 
 use alloc::vec::Vec;
 
-use primitives::limits::{SWEPT_AT_ONCE_MAX, SWEPT_PER_COMMAND_MAX, WALKED_PER_COMMAND_MAX};
+use types::limits::{SWEPT_AT_ONCE_MAX, SWEPT_PER_COMMAND_MAX, WALKED_PER_COMMAND_MAX};
 
 use super::lane::Lane;
 use super::lists::Timer;

@@ -2,9 +2,9 @@
 
 use alloc::vec::Vec;
 
-use primitives::collections::dedup::Expiring;
-use primitives::limits::{DEAD_KEEP_MS, GIVEN_UP_MAX, SWEPT_AT_ONCE_MAX};
-use primitives::{Id, Key, Millis, Stamp};
+use types::collections::dedup::Expiring;
+use types::limits::{DEAD_KEEP_MS, GIVEN_UP_MAX, SWEPT_AT_ONCE_MAX};
+use types::{Id, Key, Millis, Stamp};
 
 use super::lane::Lane;
 use super::lists::{GroupLists, QueueLists, Timer};

@@ -43,7 +43,7 @@ pub mod skus;
 pub mod stock;
 pub mod sync;
 
-use primitives::{
+use types::{
     Amount, Id, Key, Millis, NodeId, Packed, PackedMap, PackedRef, Stamp, Visitor, collections,
     limits,
 };

@@ -1,4 +1,4 @@
-//! The rules of the state machine, by area. The crate `state` calls them, and [`stored`] has the records that they change.
+//! The rules of the state machine, by area. The crate `state` calls them, and [`records`] has the records that they change.
 //!
 //! Each area adds its methods to [`Engine`]. It can read all [`Data`], and its `owned.rs` lists the tables that only it can write.
 //!
@@ -22,7 +22,7 @@
 //! | [`messages`] | publishes the levels and orders that a command changed |
 //! | [`notices`] | events and errors that a person should see |
 //!
-//! Each area re-exports its stored types. [`command`], [`ledger`] and [`listing`] are modules of `stored`.
+//! Each area re-exports its stored types. [`command`], [`ledger`] and [`listing`] are modules of `records`.
 #![no_std]
 #![forbid(unsafe_code)]
 #![deny(clippy::float_arithmetic)]
@@ -47,17 +47,17 @@ mod steps;
 pub mod stock;
 pub mod sync;
 
-pub use primitives::{
+pub use queue;
+pub use types::{
     Amount, Id, Key, Millis, NodeId, Packed, PackedMap, PackedRef, Stamp, Visitor, collections,
     limits,
 };
-pub use queue;
 
 pub use command::Command;
 pub use command::reply::{Effects, MovementOutcome, Reply};
 pub use machine::Engine;
 pub use machine::data::{Data, Reload};
-pub use stored::command;
-pub use stored::ledger;
-pub use stored::listing;
+pub use records::command;
+pub use records::ledger;
+pub use records::listing;
 pub use sync::dues::ListingCounts;

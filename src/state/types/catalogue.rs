@@ -7,8 +7,8 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use primitives::Millis;
-use primitives::limits::{BARCODE_LEN_MAX, PICTURE_LEN_MAX, TITLE_LEN_MAX};
+use crate::Millis;
+use crate::limits::{BARCODE_LEN_MAX, PICTURE_LEN_MAX, TITLE_LEN_MAX};
 use serde::{Deserialize, Serialize};
 
 use crate::text::trimmed;

@@ -4,7 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
-use primitives::Millis;
+use crate::Millis;
 use serde::{Deserialize, Serialize};
 
 use crate::order::UnpaidLine;

@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Deref;
 
-use primitives::Millis;
+use crate::Millis;
 use serde::{Deserialize, Serialize};
 
 use crate::catalogue::CatalogueFact;
@@ -49,7 +49,7 @@ pub enum Fact<T = String> {
         /// Why it could not be parsed.
         reason: String,
         /// The body as it was received.
-        #[serde(with = "primitives::collections::bytes")]
+        #[serde(with = "crate::collections::bytes")]
         body: Vec<u8>,
     },
     /// The channel's id of an item belongs to this SKU. Learned from a payload that names both.
@@ -183,7 +183,7 @@ impl<T: Text> Fact<T> {
 
     /// A copy that outlives the log entry, for a dead letter.
     pub fn owned(&self) -> Fact {
-        primitives::collections::packed::convert(self)
+        crate::collections::packed::convert(self)
     }
 }
 

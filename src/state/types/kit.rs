@@ -3,7 +3,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use primitives::Amount;
+use crate::Amount;
 
 /// SKUs, with the amount of each.
 pub type Parts = Vec<(String, Amount)>;

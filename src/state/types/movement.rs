@@ -2,9 +2,9 @@
 
 use alloc::string::String;
 
-use primitives::Millis;
-use primitives::limits::QUANTITY_MAX;
-use primitives::limits::{WINDOW_ADJUSTMENT_MS, WINDOW_RETURN_MS, WINDOW_SALE_MS};
+use crate::Millis;
+use crate::limits::QUANTITY_MAX;
+use crate::limits::{WINDOW_ADJUSTMENT_MS, WINDOW_RETURN_MS, WINDOW_SALE_MS};
 use serde::{Deserialize, Serialize};
 
 /// The kinds of movement.

@@ -4,8 +4,8 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use primitives::Millis;
-use primitives::limits::{DAY_MS, DISTINCT_NUMBER_LEN, HISTORY_AFTER_MS};
+use crate::Millis;
+use crate::limits::{DAY_MS, DISTINCT_NUMBER_LEN, HISTORY_AFTER_MS};
 use serde::{Deserialize, Serialize};
 
 use crate::erp::ErpImage;

@@ -4,8 +4,8 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::sync::Arc;
 
-use primitives::Millis;
-use primitives::limits::{DAY_MS, NAME_LEN_MAX, POLICY_SKUS_MAX, QUANTITY_MAX};
+use crate::Millis;
+use crate::limits::{DAY_MS, NAME_LEN_MAX, POLICY_SKUS_MAX, QUANTITY_MAX};
 use serde::{Deserialize, Serialize};
 
 use crate::text::composed;

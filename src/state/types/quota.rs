@@ -3,7 +3,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use primitives::{Key, Millis, NodeId};
+use crate::{Key, Millis, NodeId};
 use serde::{Deserialize, Serialize};
 
 use crate::kit::Parts;

@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use base::http::{Answer, BASE, answer as set_answers};
 use config::ChannelConfig;
 use connectors::ChannelKind;
 use connectors::api::{budget::interactive, meter::measured};
@@ -13,6 +12,7 @@ use connectors::kind::Role;
 use connectors::settings::ChannelSettings;
 use connectors::{OfferAddress, OrderSource, PushError, QuantityRow, RowOutcome, TimedResponse};
 use http::{HeaderMap, HeaderValue, StatusCode};
+use runtime::http::{Answer, BASE, answer as set_answers};
 use serde_json::Value;
 use tokio::runtime::Builder;
 

@@ -1,6 +1,6 @@
 //! Text around the JSON of an answer, the count of its values, its personal data, and the request of a checkout.
 
-use channels::{Verified, checkout, json, personal};
+use parsing::{Verified, checkout, json, personal};
 use serde_json::Value;
 use state::sync::checkout::CheckoutStep;
 

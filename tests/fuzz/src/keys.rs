@@ -2,8 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use channels::signature::SnsCertificates;
 use connectors::ebay::parser::signature::EbayKey;
+use parsing::signature::SnsCertificates;
 use rustls_pki_types::CertificateDer;
 
 /// A root certificate whose private key was destroyed.

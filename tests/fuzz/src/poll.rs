@@ -1,14 +1,14 @@
 //! Parsers of API answers: any bytes, parsed twice. An order on a page and the same order alone must give the same
 //! facts.
 
-use channels::ParseResult;
-use channels::catalogue::{CataloguePage, LookupResult};
-use channels::managed::ManagedPage;
-use channels::poll::{PolledRecord, RecordsPage};
-use channels::report::{ListingReport, ReportLayout};
 use connectors::odoo::parser::stock::{Deduction, StockLists};
 use connectors::odoo::parser::tills::TillLists;
 use connectors::{amazon, ebay, generic, odoo, shopify, walmart, woocommerce};
+use parsing::ParseResult;
+use parsing::catalogue::{CataloguePage, LookupResult};
+use parsing::managed::ManagedPage;
+use parsing::poll::{PolledRecord, RecordsPage};
+use parsing::report::{ListingReport, ReportLayout};
 use state::limits::QUANTITY_MAX;
 
 use crate::parse::odoo_settings;
@@ -127,7 +127,7 @@ fn ebay(input: &[u8]) {
     orders(input, ebay::parser::poll::orders, ebay::parser::poll::order, ("", ""));
     let body = stretched(input);
     let listings = |body: &[u8]| {
-        let mut page = channels::catalogue::CataloguePage::default();
+        let mut page = parsing::catalogue::CataloguePage::default();
         for listing in ebay::parser::trading::TradingResponse::parse(body)?.listings() {
             match listing {
                 Ok(listing) => page.products.push(ebay::parser::catalogue::product(&listing, None)),
@@ -179,7 +179,7 @@ fn woocommerce(input: &[u8]) {
         assert!(list.rows.iter().all(|row| row.outline().is_none() || row.is_variable()));
         let products =
             list.rows.iter().take(4).chain(&one).map(|row| row.with(&list.rows)).collect();
-        Ok(channels::catalogue::CataloguePage {
+        Ok(parsing::catalogue::CataloguePage {
             products,
             unreadable: list.unreadable,
             ..Default::default()

@@ -10,9 +10,9 @@
 
 use std::borrow::Cow;
 
-use channels::signature::{self, Scheme, SignatureVerdict, SignedRequest};
-use channels::{BadSignature, Verified};
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
+use parsing::signature::{self, Scheme, SignatureVerdict, SignedRequest};
+use parsing::{BadSignature, Verified};
 
 /// A run of this many opening brackets stands for [`DEPTH`] brackets. A body that could overflow the stack would be
 /// longer than an input may be.

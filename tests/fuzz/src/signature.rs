@@ -5,12 +5,12 @@ use std::sync::LazyLock;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use channels::signature::described::{Encoding, KeyForm, Timestamp, Unit};
-use channels::signature::{Description, Key, MissingKey, Scheme, SignatureVerdict, missing_key};
 use connectors::ebay::parser::signature::EbayKey;
 use p256::ecdsa::signature::hazmat::PrehashSigner;
 use p256::ecdsa::{Signature, SigningKey};
 use p256::pkcs8::EncodePublicKey;
+use parsing::signature::described::{Encoding, KeyForm, Timestamp, Unit};
+use parsing::signature::{Description, Key, MissingKey, Scheme, SignatureVerdict, missing_key};
 use ring::digest;
 
 use crate::sent::Sent;

@@ -1,9 +1,9 @@
-//! Signs requests as the sender of each scheme does. This code shares nothing with `channels` and uses another HMAC
+//! Signs requests as the sender of each scheme does. This code shares nothing with `parsing` and uses another HMAC
 //! library, so that the code under test is not compared with itself.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use channels::signature::Scheme;
+use parsing::signature::Scheme;
 use ring::{digest, hmac};
 
 use crate::sent::Sent;

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use channels::signature::{
+use parsing::signature::{
     Key, MissingKey, Scheme, SignatureVerdict, SnsCertificates, missing_key, sns,
 };
 use serde_json::Value;
@@ -77,8 +77,7 @@ fn signed(body: &[u8]) -> Option<Vec<(&'static str, String)>> {
 pub(crate) fn message(input: &[u8]) {
     let mut sent = Sent::read(input);
     let envelope = sns::envelope(&sent.body);
-    let time =
-        envelope.as_ref().ok().and_then(|read| channels::time::rfc3339(&read.timestamp).ok());
+    let time = envelope.as_ref().ok().and_then(|read| parsing::time::rfc3339(&read.timestamp).ok());
     if let Ok(read) = &envelope
         && let Some(url) = sns::subscribe_url(read)
     {

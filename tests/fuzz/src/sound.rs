@@ -3,9 +3,9 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use channels::catalogue::CataloguePage;
-use channels::poll::{PolledRecord, RecordsPage};
-use channels::{ParseResult, Parsed};
+use parsing::catalogue::CataloguePage;
+use parsing::poll::{PolledRecord, RecordsPage};
+use parsing::{ParseResult, Parsed};
 use state::channel::Definition;
 use state::command::origin::{Lane, Origin};
 use state::command::{Command, Delivery, Fact, Segment, StockMove};
@@ -28,7 +28,7 @@ const BYTES_MORE: usize = 2 * 4 * NAME_LEN_MAX;
 pub(crate) fn parsed(parsed: &Parsed, of_bytes: usize) {
     assert!(parsed.topic.chars().count() <= NAME_LEN_MAX, "{:?}", parsed.topic);
     if let Some(id) = &parsed.id {
-        assert_eq!(channels::plain_id(id).as_ref(), Some(id));
+        assert_eq!(parsing::plain_id(id).as_ref(), Some(id));
     }
     let essence = parsed.essence.as_ref().map_or(0, Vec::len);
     understood(&parsed.understood, parsed.topic.len() + essence, of_bytes);

@@ -1,7 +1,7 @@
 //! Times and numbers in untrusted input.
 
-use channels::json::Scalar;
-use channels::time;
+use parsing::json::Scalar;
+use parsing::time;
 use state::limits::{NAME_LEN_MAX, QUANTITY_MAX, TIME_MAX};
 
 pub(crate) fn any(input: &[u8]) {

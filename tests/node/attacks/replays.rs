@@ -1,6 +1,6 @@
 //! Clients that repeat requests that they have recorded.
 
-use base::clock;
+use runtime::clock;
 use serde_json::json;
 use testkit::issuer::Issuer;
 use testkit::senders::{self, Scheme};

@@ -139,7 +139,7 @@ async fn blocked_listings_of_shopify_and_ebay_are_findings_until_they_sell() {
     let skus = ["MUG", "CUP", "PEN"];
     let mut ebay = shop(ShopKind::Ebay, &skus);
     // A simulated listing's number sets its renewal. The first audit searches those of tomorrow.
-    let tomorrow = 3 * (base::clock::now_ms() / 1_000 + 86_400);
+    let tomorrow = 3 * (runtime::clock::now_ms() / 1_000 + 86_400);
     for item in &mut ebay.items {
         item.listing += tomorrow;
     }

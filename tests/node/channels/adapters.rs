@@ -205,7 +205,7 @@ async fn a_sender_connects_without_an_adapter() {
     receive(node, "first", 1).await;
     let data =
         json!({ "order": 1, "version": 1, "lines": [{ "id": 1, "sku": "MUG", "quantity": 1 }] });
-    let now = base::clock::rfc3339(base::clock::now_ms());
+    let now = runtime::clock::rfc3339(runtime::clock::now_ms());
     let body = json!({ "type": "order.updated", "timestamp": now, "data": data }).to_string();
     until_true("its order is recorded", async || {
         senders::named("wms-github").sign(&[], body.as_bytes()).to(node).await.status < 300

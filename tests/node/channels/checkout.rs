@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use base::clock::{machine_ms, rfc3339};
 use futures::future::join_all;
 use marketplace::connect::{shop_config, shop_target};
 use marketplace::{ShopKind, ShopOptions, SimulatedShop};
+use runtime::clock::{machine_ms, rfc3339};
 use serde_json::{Value, json};
 use testkit::checkout::{PairedCheckout, hold};
 use testkit::{CHANNEL, Cluster, Node, WRITER, until, until_true};

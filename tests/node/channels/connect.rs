@@ -191,7 +191,8 @@ async fn mistakes_are_named_and_change_nothing() {
         .args(["-sS", "--noproxy", "*", page["url"].as_str().unwrap()])
         .output();
     assert!(opened.await.unwrap().status.success());
-    let ends = &base::clock::rfc3339(base::clock::now_ms() + 13 * state::limits::DAY_MS)[..10];
+    let ends =
+        &runtime::clock::rfc3339(runtime::clock::now_ms() + 13 * state::limits::DAY_MS)[..10];
     let by_consent = format!(
         "channel connect woo --kind woocommerce --set credential_ends={ends} --set poll.every=2s"
     );

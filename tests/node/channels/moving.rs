@@ -81,7 +81,7 @@ async fn a_moved_shop_keeps_its_sales_edits_and_pairing() {
     })
     .await;
 
-    let status = json!({ "type": "status", "at_ms": base::clock::machine_ms(), "unchecked": 0 });
+    let status = json!({ "type": "status", "at_ms": runtime::clock::machine_ms(), "unchecked": 0 });
     assert_eq!(plugin.send(node, &status).await.unwrap().status, 200);
     say(node, "channel connect woo --set secret=a-secret-of-my-own").await.unwrap();
     until_true("a chosen secret ends the pairing", async || {

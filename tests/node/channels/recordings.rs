@@ -2,14 +2,14 @@
 
 use std::sync::{Arc, Mutex};
 
-use channels::ParseResult;
-use channels::catalogue::LookupResult;
 use connectors::api::recording::{Exchange, redacted};
 use connectors::connect::KeyNeed;
 use connectors::settings::ChannelSettings;
 use connectors::{ChannelKind, OfferAddress};
 use marketplace::fake::{Fake, FakeRequest, reply_with};
-use model::channel_test::ChannelRecording;
+use parsing::ParseResult;
+use parsing::catalogue::LookupResult;
+use schema::channel_test::ChannelRecording;
 
 const TOKEN: &str = r#"{"access_token":"the token of a replay","expires_in":3600}"#;
 
@@ -84,7 +84,7 @@ pub(super) async fn replay(text: &str) {
         assert!(is_same, "{kind}: {step} was {outcome}, and is {result:?}");
     };
 
-    let page = source.changes(base::clock::now_ms() - 3_600_000, None).await;
+    let page = source.changes(runtime::clock::now_ms() - 3_600_000, None).await;
     check(
         "orders",
         page.map_err(|error| error.to_string()).and_then(|page| {

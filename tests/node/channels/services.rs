@@ -44,7 +44,8 @@ async fn a_failing_report_is_named_and_the_rest_is_linked() {
     let ends = async || {
         node.get("/v1/channels/amazon/connection").await["settings"]["credential_ends"].clone()
     };
-    let in_180_days = base::clock::rfc3339(base::clock::now_ms() + 180 * state::limits::DAY_MS);
+    let in_180_days =
+        runtime::clock::rfc3339(runtime::clock::now_ms() + 180 * state::limits::DAY_MS);
     assert_eq!(ends().await.as_str().unwrap()[..4], in_180_days[..4]);
     say(node, "channel connect amazon --set credential_ends=2099-01-02").await.unwrap();
     say(node, "channel connect amazon --set poll.every=3s").await.unwrap();

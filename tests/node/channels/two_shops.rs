@@ -455,7 +455,7 @@ async fn an_import_in_a_shop_is_one_decision() {
     let plugin = PairedCheckout::pair(seller.node(), "woo").await.unwrap();
     let held_edits = async || {
         let status =
-            json!({ "type": "status", "at_ms": base::clock::machine_ms(), "unchecked": 0 });
+            json!({ "type": "status", "at_ms": runtime::clock::machine_ms(), "unchecked": 0 });
         plugin.ask(seller.node(), &status).await.unwrap()["held_edits"].clone()
     };
     let newest: Vec<&Value> = listed.iter().rev().take(5).map(|drift| &drift["sku"]).collect();

@@ -252,7 +252,7 @@ async fn a_filling_disk_is_announced_and_a_full_one_keeps_the_last_good_backup()
     let node = &mut cluster.nodes[0];
     mugs::receive(node, "first", 7).await;
     let sample = |days_ago: u64| {
-        let at_ms = base::clock::now_ms() - days_ago * state::limits::DAY_MS;
+        let at_ms = runtime::clock::now_ms() - days_ago * state::limits::DAY_MS;
         json!({ "at_ms": at_ms, "free_bytes": days_ago << 50 })
     };
     let samples = BTreeMap::from([(node.data_dir.clone(), [4, 3, 2, 1].map(sample))]);

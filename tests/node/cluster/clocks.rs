@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use base::clock::{now_ms, parse_rfc3339};
 use jiff::fmt::rfc2822::DateTimePrinter;
+use runtime::clock::{now_ms, parse_rfc3339};
 use serde_json::json;
 use testkit::clock::faketime;
 use testkit::{Cluster, Node, orders, unique, until, until_true};

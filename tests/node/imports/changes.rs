@@ -130,7 +130,7 @@ async fn a_wrong_file_is_previewed_and_undone() {
 async fn a_level_has_a_time() {
     let cluster = Cluster::start(1, |_| ()).await;
     let node = &cluster.nodes[0];
-    let ago = |seconds: u64| base::clock::rfc3339(base::clock::now_ms() - seconds * 1_000);
+    let ago = |seconds: u64| runtime::clock::rfc3339(runtime::clock::now_ms() - seconds * 1_000);
     let book = async |kind: &str, sku: &str, quantity: i64, seconds| {
         let id = testkit::unique().to_string();
         let movement = json!({ "id": id, "kind": kind, "sku": sku, "quantity": quantity, "occurred_at": ago(seconds) });
@@ -163,9 +163,9 @@ async fn a_level_has_a_time() {
 async fn each_line_of_a_count_has_its_time() {
     let cluster = Cluster::start(1, |_| ()).await;
     let node = &cluster.nodes[0];
-    let now = base::clock::now_ms();
+    let now = runtime::clock::now_ms();
     let [first, received, last] =
-        [3, 2, 1].map(|minutes| base::clock::rfc3339(now - minutes * 60_000));
+        [3, 2, 1].map(|minutes| runtime::clock::rfc3339(now - minutes * 60_000));
     let movements = ["A", "B", "C"].map(|sku| {
         json!({ "id": sku, "kind": "receipt", "sku": sku, "quantity": 24, "occurred_at": received })
     });
@@ -266,7 +266,7 @@ async fn deliveries_counts_and_undos_cross() {
     // The undo says that the goods never came, so their real delivery comes on top of the count.
     receive("PO-3", "sku,arrived\nB,20\n");
     // A count from before a receipt lacks its units.
-    let before = base::clock::rfc3339(base::clock::now_ms());
+    let before = runtime::clock::rfc3339(runtime::clock::now_ms());
     let received = receive("PO-4", "sku,arrived\nC,500\n");
     sent(node, &format!("stock import FILE --counted-at {before}"), "sku,on_hand\nC,6\n");
     undo(node, &received);
@@ -308,8 +308,10 @@ async fn a_feed_is_booked_or_held() {
         ("A=5 B=6", 1)
     );
     // A level stays if its SKU is spelt differently, one of its lots is wrong, or it was counted later.
-    let old =
-        format!("{path}?counted_at={}", base::clock::rfc3339(base::clock::now_ms() - 600_000));
+    let old = format!(
+        "{path}?counted_at={}",
+        runtime::clock::rfc3339(runtime::clock::now_ms() - 600_000)
+    );
     for (path, text, reason) in [
         (path, "sku,n\nA,5\nb,6\n", "it lacks \\\"B\\\""),
         (

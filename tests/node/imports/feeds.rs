@@ -141,7 +141,7 @@ fn only_addresses_on_the_internet_are_public() {
     let public = "172.32.0.1 100.128.0.1 2a00::1 ::ffff:172.32.0.1 64:ff9b::ac20:1";
     for (addresses, expected) in [(private, false), (public, true)] {
         for address in addresses.split(' ') {
-            assert_eq!(base::reach::is_public(address.parse().unwrap()), expected, "{address}");
+            assert_eq!(runtime::reach::is_public(address.parse().unwrap()), expected, "{address}");
         }
     }
 }

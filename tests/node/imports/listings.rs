@@ -211,7 +211,7 @@ async fn the_api_takes_all_listings_of_a_request_or_none() {
 
 /// An order from Shopify with a variant that has no SKU.
 fn unnamed(order: u64, variant: u64, quantity: u32) -> Webhook {
-    let now = base::clock::rfc3339(base::clock::now_ms());
+    let now = runtime::clock::rfc3339(runtime::clock::now_ms());
     let line = |id: u64, sku: Value, variant: u64, quantity: u32| {
         json!({ "id": id, "sku": sku, "variant_id": variant, "quantity": quantity,
             "variant_inventory_management": "shopify" })
@@ -357,7 +357,7 @@ async fn a_counter_sale_leaves_the_counter() {
     };
     assert!(place(&["2", "counter"]).contains("counter"));
     let order = |id: u64, place: u64| {
-        let now = base::clock::rfc3339(base::clock::now_ms());
+        let now = runtime::clock::rfc3339(runtime::clock::now_ms());
         let line = json!({ "id": id, "sku": "MUG", "variant_id": 1, "quantity": 1 });
         let body =
             json!({ "id": id, "updated_at": now, "location_id": place, "line_items": [line] });

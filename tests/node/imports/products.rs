@@ -120,7 +120,7 @@ async fn a_cost_file_renames_no_variant() {
 async fn a_past_value_has_the_counts_and_costs_of_its_day() {
     let cluster = stocked().await;
     let node = &cluster.nodes[0];
-    let time = base::clock::rfc3339(base::clock::now_ms() - 2 * state::limits::DAY_MS);
+    let time = runtime::clock::rfc3339(runtime::clock::now_ms() - 2 * state::limits::DAY_MS);
     import(node, &format!("sku,on_hand,cost,counted_at\nMUG,60,4,{time}\n"));
     done(node, &["sku", "set", "MUG", "--cost", "5"]);
     let value = node.get(&format!("/v1/report/value?day={}", &time[..10])).await;
@@ -144,7 +144,7 @@ async fn a_past_value_has_the_counts_and_costs_of_its_day() {
 async fn a_single_count_behind_a_newer_one_is_refused() {
     let cluster = stocked().await;
     let node = &cluster.nodes[0];
-    let time = base::clock::rfc3339(base::clock::now_ms() - 2 * state::limits::DAY_MS);
+    let time = runtime::clock::rfc3339(runtime::clock::now_ms() - 2 * state::limits::DAY_MS);
     let stock = node.get("/v1/stock/L").await;
     let count = json!({ "id": "late", "kind": "adjustment", "sku": "L", "count": 30, "as_of": stock["as_of"]["index"], "occurred_at": time });
     let response = node.post("/v1/movements", &json!({ "movements": [count] })).await.text();

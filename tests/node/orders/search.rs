@@ -1,8 +1,8 @@
 //! Promise: a person can find every order and end it, and is told of what keeps a quantity wrong.
 
-use base::clock;
 use marketplace::connect::{shop_config, shop_target};
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
+use runtime::clock;
 use serde_json::{Value, json};
 use testkit::orders::{self, Webhook};
 use testkit::{CHANNEL, Cluster, Node, READER, TOKEN, senders, stockraft, until_true};

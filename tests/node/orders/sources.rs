@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 
-use base::clock;
-use channels::ParseResult;
-use channels::poll::PolledRecord;
 use config::Config;
 use connectors::OrderSource;
 use connectors::api::ApiError;
 use marketplace::{MoveKind, ShopItem, ShopKind, ShopOptions, SimulatedShop, amazon};
+use parsing::ParseResult;
+use parsing::poll::PolledRecord;
+use runtime::clock;
 use state::command::Fact;
 
 /// More orders than any channel puts on one page.

@@ -3,10 +3,10 @@
 
 use std::path::Path;
 
-use channels::{ParseResult, Parsed};
 use config::Config;
 use node::inbox::delivery::{WebhookAction, deliver};
 use node::queue::route::Router;
+use parsing::{ParseResult, Parsed};
 use serde_json::Value;
 use state::command::origin::{Lane, Origin};
 use state::command::reply::StoredContent;

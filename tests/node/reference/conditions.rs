@@ -1,7 +1,7 @@
 //! The conditions, from the table of codes.
 
-use model::Named as _;
-use model::conditions::{Code, Severity, template};
+use schema::Named as _;
+use schema::conditions::{Code, Severity, template};
 
 use super::{Page, escape};
 

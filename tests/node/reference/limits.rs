@@ -4,7 +4,7 @@ use state::limits::{self, DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS};
 
 use super::{Page, escape, read};
 
-const SOURCE: &str = "src/state/primitives/limits.rs";
+const SOURCE: &str = "src/state/types/limits.rs";
 
 /// The limits outside the state that users meet: file, constant and description.
 const OTHERS: &[(&str, &str, &str)] = &[

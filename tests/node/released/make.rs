@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use base::clock;
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop, Warehouse};
+use runtime::clock;
 use serde_json::{Value, json};
 use testkit::clock::faketime;
 use testkit::{Cluster, Node, TOKEN, found, orders, until_true};

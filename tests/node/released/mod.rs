@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use base::clock;
+use runtime::clock;
 use serde_json::Value;
 use testkit::clock::faketime;
 use testkit::orders::Webhook;

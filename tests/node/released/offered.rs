@@ -7,9 +7,9 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use ::config::Config;
-use base::clock;
 use marketplace::SimulatedShop;
 use marketplace::sqs::{QueueOptions, SimulatedQueue};
+use runtime::clock;
 use serde_json::json;
 use testkit::certificates::certify;
 use testkit::http::Http;

@@ -1,6 +1,6 @@
 //! Promise: a shop keeps the plugin of an earlier release, and its pairing, when the nodes are upgraded.
 
-use base::clock;
+use runtime::clock;
 use serde_json::Value;
 use testkit::clock::faketime;
 use testkit::{Cluster, Node, until_true};

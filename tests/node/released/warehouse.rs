@@ -1,8 +1,8 @@
 //! A warehouse's work that is begun before an upgrade and continued after it: an open stocktake, edited documents,
 //! and a person with two-step sign-in.
 
-use base::clock;
 use otpauth::TOTP;
+use runtime::clock;
 use serde_json::{Value, json};
 use testkit::Node;
 

@@ -94,7 +94,7 @@ async fn days_and_the_forecast_follow_kits_and_merges() {
     .await;
     let node = &cluster.nodes[0];
     // In this zone it is about noon, so the test does not pass midnight.
-    let hours = 12 - i64::try_from(base::clock::now_ms() / 3_600_000 % 24).unwrap();
+    let hours = 12 - i64::try_from(runtime::clock::now_ms() / 3_600_000 % 24).unwrap();
     let zone = format!("{hours:+03}:00").replace('+', "%2B");
     book(node, &[("receipt", "CUP", 100), ("receipt", "OLD", 10), ("receipt", "POT", 7)]).await;
     let parts = json!([{ "sku": "CUP", "quantity": 2 }, { "sku": "POT", "quantity": 1 }]);

@@ -40,7 +40,7 @@ async fn skus_are_described_renamed_and_merged() {
     };
     run("stock receive MUG 30").await;
     run("stock receive CUP 5").await;
-    let before = base::clock::rfc3339(base::clock::now_ms());
+    let before = runtime::clock::rfc3339(runtime::clock::now_ms());
 
     let wrong = import("sku", "SKU;EAN\nMUG;4.00638E+12\n").await.unwrap_err();
     assert!(wrong.contains("file.csv:2: barcode"), "{wrong}");

@@ -20,7 +20,7 @@ async fn with_code(node: &Node, code: &Value) -> (u16, Value) {
 
 fn app_code(secret: &Value, seconds_ahead: u64) -> Value {
     let app = TOTP::from_base32(secret.as_str().unwrap()).unwrap();
-    format!("{:06}", app.generate(30, base::clock::now_ms() / 1000 + seconds_ahead)).into()
+    format!("{:06}", app.generate(30, runtime::clock::now_ms() / 1000 + seconds_ahead)).into()
 }
 
 /// Turns on two-step sign-in. Returns the secret and the recovery codes.

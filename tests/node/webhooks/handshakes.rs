@@ -1,8 +1,8 @@
 //! Promise: channels that check an endpoint before they send get the right answer. Nobody else learns anything from
 //! it, or makes the node fetch a URL of their choice.
 
-use base::clock;
 use marketplace::{ShopKind, ShopOptions, SimulatedShop as Channel};
+use runtime::clock;
 use serde_json::{Value, json};
 use testkit::http::{Answer, Http};
 use testkit::issuer::Issuer;

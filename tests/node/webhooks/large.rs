@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use base::clock;
 use node::inbox::{Inbox, InboxLimits, InboxPosition};
 use node::metrics::NodeMetrics;
+use runtime::clock;
 use serde_json::json;
 use state::command::origin::Lane;
 use state::command::{Delivery, Fact};

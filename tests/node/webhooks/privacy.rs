@@ -4,7 +4,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use base::clock::{now_ms, rfc3339};
+use runtime::clock::{now_ms, rfc3339};
 use serde_json::{Value, json};
 use testkit::issuer::Issuer;
 use testkit::orders::Webhook;

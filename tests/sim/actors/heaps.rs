@@ -22,8 +22,8 @@ use tokio::time::sleep;
 
 use super::workers::{SimClient, TRIES};
 use crate::world::{NODES, Sim, World};
-use base::task;
 use connectors::key;
+use runtime::task;
 
 const TOPICS: [&str; 2] = ["heap.a", "heap.b"];
 const GROUP: &str = "crew";

@@ -14,8 +14,8 @@ use super::heaps;
 use crate::check::jobs::{AnswerPlace, GROUPS, Jobs, TOPIC};
 use crate::faults::FaultKind;
 use crate::world::{NODES, Sim, World};
-use base::task;
 use connectors::key;
+use runtime::task;
 
 /// How long a client waits for an answer.
 const LIMIT: Duration = Duration::from_secs(10);

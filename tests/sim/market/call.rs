@@ -7,9 +7,9 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 use crate::world::{Sim, World};
-use base::task;
 use connectors::api::ApiError;
 use connectors::{PushError, RowOutcome};
+use runtime::task;
 
 /// The fate of a call.
 #[derive(Clone)]

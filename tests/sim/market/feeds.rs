@@ -23,11 +23,11 @@ use crate::market::{self, SimShopApi};
 use crate::node::consensus;
 use crate::world::{NODES, Sim, World};
 use crate::{LISTED, PLAIN};
-use base::task;
 use connectors::api::gate;
 use connectors::compared::{left, unset};
 use connectors::pushed::{FeedTimeouts, wait_of};
 use connectors::{PushError, QuantityRow, RowOutcome};
+use runtime::task;
 
 /// Most rows of a feed.
 pub(crate) const ROWS_MAX: usize = 5;

@@ -8,8 +8,8 @@ pub(crate) mod shop;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use channels::poll::{PolledRecord, RecordsPage};
 use marketplace::ComparedRow;
+use parsing::poll::{PolledRecord, RecordsPage};
 
 use super::faults::FaultKind;
 use super::world::{Sim, World};

@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use channels::signature::{self, Scheme, SignatureVerdict};
 use hyper::{HeaderMap, Method};
 use marketplace::clock::utc_time;
 use marketplace::generic;
 use marketplace::shopify::sign::{self, WebhookTopic};
+use parsing::signature::{self, Scheme, SignatureVerdict};
 use serde_json::json;
 use tokio::time::sleep;
 
@@ -18,10 +18,10 @@ use crate::check::truth::LineId;
 use crate::faults::FaultKind;
 use crate::world::{NODES, Sim, World};
 use crate::{TILLS, is_till};
-use base::task;
 use connectors::key;
 use node::inbox::delivery::{WebhookAction, deliver};
 use node::queue::route::Router;
+use runtime::task;
 
 /// How often a webhook is sent, and the first pause in between. Together that is about four hours, as with Shopify.
 const ATTEMPTS: u32 = 10;
@@ -212,7 +212,7 @@ fn judge(
     let channel = config.channel(&webhook.channel)?;
     let scheme = channel.scheme.as_deref()?;
     let target = format!("/webhooks/{}", webhook.channel);
-    let request = channels::SignedRequest {
+    let request = parsing::SignedRequest {
         method: &Method::POST,
         target: &target,
         headers,
@@ -223,7 +223,7 @@ fn judge(
         let mut body = webhook.body.to_vec();
         let n = sim.with(|world| world.any(body.len()));
         body.get_mut(n).into_iter().for_each(|byte| *byte ^= 1);
-        if signature::verify(scheme, &channels::SignedRequest { body: &body, ..request }, None)
+        if signature::verify(scheme, &parsing::SignedRequest { body: &body, ..request }, None)
             .is_ok()
         {
             sim.with(|world| world.breaks("I10", "a forged body was accepted"));

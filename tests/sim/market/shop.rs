@@ -4,19 +4,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use channels::poll::{PolledRecord, RecordsPage};
 use connectors::shopify::parser::poll::{self, ORDER_QUERY, ORDERS_MAX, ORDERS_QUERY};
 use hyper::Request;
 use marketplace::shopify::payload::gid;
 use marketplace::shopify::sign::WebhookTopic;
 use marketplace::shopify::{API_VERSION, variant_id};
 use marketplace::{Costs, ShopChange, ShopItem, ShopKind, ShopOptions, VirtualShop, WebhookDraft};
+use parsing::poll::{PolledRecord, RecordsPage};
 use serde_json::{Value, json};
 use state::command::ListingSpec;
 
 use super::feeds::SimFeeds;
 use crate::{LISTED, MARKETS};
-use base::clock;
+use runtime::clock;
 
 /// Ids above 2^53. A parser that converts them to floats would change them.
 const ID_BASE: u64 = 9_007_199_254_740_993;

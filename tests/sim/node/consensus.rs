@@ -23,10 +23,10 @@ use crate::check::truth::Truth;
 use crate::faults::FaultKind;
 use crate::names;
 use crate::world::{NODES, Sim, World};
-use base::task;
 use node::replica::cluster_view::ClusterView;
 use node::replica::command::LoggedCommand;
 use node::replica::history::Hash;
+use runtime::task;
 
 /// Replicas are compared as a whole at every entry whose index is a multiple of this.
 pub(crate) const DIGEST_EVERY: u64 = 256;

@@ -25,7 +25,6 @@ use crate::node::consensus::{SNAPSHOT_EVERY, SimPeer};
 use crate::node::disk::{Disk, Platter};
 use crate::node::replica::{SimFrozen, SimReplica, SimSnapshot};
 use crate::node::watchers::Watchers;
-use base::task;
 use config::{Ack, ChannelConfig, IngestConfig};
 use connectors::key;
 use connectors::{OrderSource, QuantityApi};
@@ -40,6 +39,7 @@ use node::poll::survey::Surveys;
 use node::poll::{self, Poller};
 use node::push::{self, Pusher};
 use node::queue::client::TopicsClient;
+use runtime::task;
 
 /// Time from a snapshot's start until it is on the disk.
 const SNAPSHOT_MS: u64 = 3_000;

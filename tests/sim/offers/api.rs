@@ -4,9 +4,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use channels::ParseResult;
-use channels::poll::{PolledRecord, RecordsPage};
 use marketplace::{SettingManner, ShopKind};
+use parsing::ParseResult;
+use parsing::poll::{PolledRecord, RecordsPage};
 use tokio::time::sleep;
 
 use super::kinds::{KINDS, offer_at};
@@ -15,7 +15,6 @@ use super::storefront::Storefronts;
 use super::troubles::Trouble;
 use crate::market::call::{CallFate, CallPlan, api_error};
 use crate::world::{Sim, World};
-use base::task;
 use connectors::api::{ApiError, gate};
 use connectors::compared::{self, NotShown, ReadFirst, Shown, UNKNOWN};
 use connectors::lagging::{Delay, ReadStock, RecentSettings};
@@ -23,6 +22,7 @@ use connectors::{
     Calls, OfferAddress, OrderSource, PushError, QuantityApi, QuantityRow, RowOutcome,
     TimedResponse,
 };
+use runtime::task;
 
 /// Most rows of one call. There are fewer SKUs, so that the number of calls has no effect on the result.
 const ROWS_MAX: usize = 100;

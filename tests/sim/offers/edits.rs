@@ -20,7 +20,7 @@ use super::troubles::{Trouble, shop_of};
 use crate::LOCATION;
 use crate::actors::clients::requested;
 use crate::world::{Sim, World};
-use base::task;
+use runtime::task;
 
 /// The shops in which the merchant works, with their settings of `edits`.
 pub(super) const EDITED: [(ShopKind, &str); 2] =

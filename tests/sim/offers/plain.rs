@@ -12,8 +12,8 @@ use super::api::StorefrontApi;
 use super::kinds::{KINDS, StorefrontKind, offers};
 use super::order::StorefrontOrder;
 use crate::world::Sim;
-use base::task;
 use connectors::PushError;
+use runtime::task;
 
 /// Time from an event to its push: what three regions need for a commit.
 const AGREED_AFTER: Duration = Duration::from_millis(150);

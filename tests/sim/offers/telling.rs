@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use channels::{ParseResult, Parsed};
 use marketplace::ShopKind;
 use oracle::Webhook;
+use parsing::{ParseResult, Parsed};
 use state::command::Fact;
 use tokio::time::sleep;
 
@@ -12,8 +12,8 @@ use super::order::StorefrontOrder;
 use super::storefront::Storefronts;
 use super::troubles::Trouble;
 use crate::world::{NODES, Sim, World};
-use base::task;
 use node::inbox::delivery::{WebhookAction, deliver};
+use runtime::task;
 
 /// How many of a thousand webhooks are lost, and how many are late, if any fail.
 const LOST: u64 = 20;

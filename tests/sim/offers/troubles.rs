@@ -13,7 +13,7 @@ use super::order::StorefrontOrder;
 use super::storefront::Purchase;
 use super::telling::{self, tell};
 use crate::world::{Sim, World};
-use base::task;
+use runtime::task;
 
 /// How many of a hundred orders of `WooCommerce` are unpaid at first, and how many of these are paid later.
 const UNPAID: u64 = 30;

@@ -15,7 +15,7 @@ use super::{WARM_UP, by_place};
 use crate::LOCATION;
 use crate::actors::clients;
 use crate::world::Sim;
-use base::task;
+use runtime::task;
 
 const WAREHOUSES: [&str; 3] = [LOCATION, "north", "south"];
 /// How long before their time goods are announced.

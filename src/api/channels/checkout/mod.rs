@@ -15,12 +15,12 @@ use state::{Data, Millis};
 use crate::http::extract::{Json, Path};
 use crate::imports::run::patiently;
 use crate::{AdminApi, Problem};
-use base::clock::{now_ms, rfc3339};
 use config::ChannelConfig;
-use model::access::TokenDetails;
-use model::checkout::{CheckoutDetails, CheckoutPairing, ProtectionStatus};
-use model::conditions::Condition;
 use node::webhook::checkout;
+use runtime::clock::{now_ms, rfc3339};
+use schema::access::TokenDetails;
+use schema::checkout::{CheckoutDetails, CheckoutPairing, ProtectionStatus};
+use schema::conditions::Condition;
 
 pub(super) fn details(data: &Data, name: &str) -> Option<CheckoutDetails> {
     let (definition, now) = (&data.channels.get(name)?.definition, now_ms());

@@ -2,9 +2,9 @@
 
 use config::ChannelConfig;
 use connectors::settings::canonical_url;
-use model::connect::CheckResult;
-use model::errors::decode;
 use node::webhook::probe::{self, ProbeOutcome};
+use schema::connect::CheckResult;
+use schema::errors::decode;
 
 use super::settings::wrong;
 use crate::{AdminApi, Problem};

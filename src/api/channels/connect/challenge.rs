@@ -7,8 +7,8 @@ use connectors::ChannelKind;
 use connectors::kind::Challenge;
 use connectors::settings::is_on_loopback;
 use hyper::{Method, Request, StatusCode};
-use model::connect::{ChallengeDetails, ConnectRequest};
 use node::listen::ClientBody;
+use schema::connect::{ChallengeDetails, ConnectRequest};
 use serde_json::{Value, json};
 use state::Command;
 use state::channel::connections::{ConnectionEvent, Draft};
@@ -56,12 +56,12 @@ pub(super) async fn begin(
     }
     let endpoint = endpoint(public, &name);
     let token = requested.secret()?;
-    let until = base::clock::now_ms() + DRAFT_MS;
+    let until = runtime::clock::now_ms() + DRAFT_MS;
     let draft =
         Draft { kind: kind.name().into(), settings: requested.seal(&admin)?, awaits: None, until };
     let event = ConnectionEvent::Draft(draft.into());
     admin.change(&Command::Connection { channel: name, event }).await?;
-    Ok(Json(ChallengeDetails { endpoint, token, until: base::clock::rfc3339(until) }))
+    Ok(Json(ChallengeDetails { endpoint, token, until: runtime::clock::rfc3339(until) }))
 }
 
 /// Responds at the address of a drafted channel. A notification needs no work, because nothing of the account is stored yet.

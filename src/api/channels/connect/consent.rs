@@ -11,9 +11,9 @@ use connectors::connect::{self, ConsentReturn};
 use connectors::settings::ChannelSettings;
 use http_body_util::{BodyExt as _, Limited};
 use hyper::{Method, Request, StatusCode};
-use model::connect::{ConnectRequest, ConsentPage, ConsentState, PastedConsent};
 use node::listen::ClientBody;
 use node::webhook::CONSENTS;
+use schema::connect::{ConnectRequest, ConsentPage, ConsentState, PastedConsent};
 use serde_json::{Value, json};
 use state::Command;
 use state::channel::connections::{ConnectionEvent, Draft};
@@ -56,7 +56,7 @@ pub(super) async fn begin(
     let url = connect::consent_page(kind, &requested.settings, &state, &callback).map_err(wrong)?;
     let awaits = Some(connectors::key(state.as_bytes()));
     requested.settings.set(STATE, state);
-    let (settings, until) = (requested.seal(&admin)?, base::clock::now_ms() + DRAFT_MS);
+    let (settings, until) = (requested.seal(&admin)?, runtime::clock::now_ms() + DRAFT_MS);
     let event =
         ConnectionEvent::Draft(Draft { kind: kind.name().into(), settings, awaits, until }.into());
     admin.change(&Command::Connection { channel: name, event }).await?;
@@ -65,7 +65,7 @@ pub(super) async fn begin(
 
 pub(super) fn draft(admin: &AdminApi, name: &str) -> Result<Draft, Problem> {
     let draft = admin.read().state().data().connections.drafts.get(name).cloned();
-    let draft = draft.filter(|draft| base::clock::now_ms() < draft.until);
+    let draft = draft.filter(|draft| runtime::clock::now_ms() < draft.until);
     draft.ok_or_else(|| {
         Problem::missing(format!("no consent for {name:?} was begun in the last hour"))
     })

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use axum::extract::State;
-use model::cluster::{Confirmation, KeyExportQuery};
-use model::connect::ClusterKey;
+use schema::cluster::{Confirmation, KeyExportQuery};
+use schema::connect::ClusterKey;
 use state::Command;
 use state::machine::trust::TrustEvent;
 

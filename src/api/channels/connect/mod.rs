@@ -34,7 +34,7 @@ use connectors::api::meter::{measured, outside_budget};
 use connectors::connect::{self, ConsentReturn, Examination, KeyNeed, Subscribing, Verdict};
 use connectors::kind::Role;
 use connectors::settings::ChannelSettings;
-use model::connect::{CheckResult, ConnectRequest, ConnectionDetails, KindDetails, KindKey};
+use schema::connect::{CheckResult, ConnectRequest, ConnectionDetails, KindDetails, KindKey};
 use state::Command;
 use state::allocation::policy::Policy;
 use state::channel::connections::{ConnectionEvent, NewConnection};
@@ -43,7 +43,7 @@ use super::catalogue;
 use crate::http::extract::{Json, Path, RequestBody};
 use crate::http::route::{Route, routes};
 use crate::{AdminApi, Problem};
-use model::errors::decode;
+use schema::errors::decode;
 use settings::RequestedConnection;
 
 pub(crate) const ROUTES: &[Route] = routes! {
@@ -73,7 +73,7 @@ async fn kind(
         };
         let credential = ChannelSettings::is_credential(prompted.key);
         let choices = if let KeyNeed::Choice(all) = prompted.need { all } else { &[] };
-        let choices = choices.iter().map(|choice| model::connect::KindChoice {
+        let choices = choices.iter().map(|choice| schema::connect::KindChoice {
             value: choice.value.into(),
             word: choice.word.into(),
             text: choice.text.into(),

@@ -6,12 +6,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use channels::ParseResult;
-use channels::poll::PolledRecord;
-use channels::site::site_of;
 use config::ChannelConfig;
 use connectors::connect::{self, Examination};
 use connectors::kind::CheckoutSupport;
+use parsing::ParseResult;
+use parsing::poll::PolledRecord;
+use parsing::site::site_of;
 use state::channel::connections::Stage;
 use state::{Data, Millis};
 use types::fact::Fact;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::HeaderMap;
-use model::changes::{ChangeType, DryRun, Imported};
-use model::connect::{OpeningChoice, OpeningDetails, OpeningSource, ShopLevel};
+use schema::changes::{ChangeType, DryRun, Imported};
+use schema::connect::{OpeningChoice, OpeningDetails, OpeningSource, ShopLevel};
 use state::allocation::sums::spread;
 use state::channel::Channel;
 use state::channel::connections::{ConnectionEvent, Stage};

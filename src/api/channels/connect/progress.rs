@@ -3,12 +3,12 @@
 use axum::extract::State;
 use config::ChannelConfig;
 use connectors::kind::{CheckoutSupport, WebhookDelay};
-use model::attention::{AttentionItem, AttentionKind};
-use model::conditions::Code;
-use model::connect::{
+use node::poll::survey::reads_low_stock;
+use schema::attention::{AttentionItem, AttentionKind};
+use schema::conditions::Code;
+use schema::connect::{
     ConnectStage, ConnectionDetails, ConnectionStep, DelayFix, SaleDelay, ServiceLag,
 };
-use node::poll::survey::reads_low_stock;
 use state::Data;
 use state::channel::Channel;
 use state::channel::connections::{Connection, Stage, SubscriptionCheck};
@@ -16,8 +16,8 @@ use state::channel::connections::{Connection, Stage, SubscriptionCheck};
 use crate::http::extract::{Json, Path};
 use crate::wording::{counted, part_of};
 use crate::{AdminApi, Problem};
-use base::text::grouped;
-use model::errors::decode;
+use runtime::text::grouped;
+use schema::errors::decode;
 use types::errors;
 
 /// The settings of a connected channel without its credentials, and how far its steps are.
@@ -67,7 +67,7 @@ fn delay(
 ) -> SaleDelay {
     let (name, kind) = (config.name.as_str(), config.kind);
     let check = data.connections.watches.get(name).and_then(|watch| watch.subscriptions.as_ref());
-    let has_events = data.protection(name).sends_events(base::clock::now_ms());
+    let has_events = data.protection(name).sends_events(runtime::clock::now_ms());
     let fix = if has_events {
         None
     } else if config.has_polls_only() {

@@ -7,13 +7,13 @@ use connectors::ChannelKind;
 use connectors::connect::{Examination, KeyNeed};
 use connectors::kind::WebhookSecret;
 use connectors::settings::{CHANNEL_NAME_RULE, ChannelSettings, is_channel_name};
-use model::connect::ConnectRequest;
+use schema::connect::ConnectRequest;
 use state::channel::Definition;
 use state::channel::connections::{Connection, Draft, SealedSettings};
 
 use crate::channels::drifts::treatment;
 use crate::{AdminApi, Problem};
-use model::Named as _;
+use schema::Named as _;
 
 /// Keys that belong to the channel's definition, which `channel set` changes too.
 const DEFINED: [&str; 7] = [
@@ -79,7 +79,7 @@ impl RequestedConnection {
         admin.check_is_set_up()?;
         let (previous, connection, draft, location) = {
             let replica = admin.read();
-            let (data, now) = (replica.state().data(), base::clock::now_ms());
+            let (data, now) = (replica.state().data(), runtime::clock::now_ms());
             let draft = data.connections.drafts.get(name).filter(|draft| now < draft.until);
             let previous = data.channels.get(name).map(|channel| channel.definition.clone());
             (
@@ -279,7 +279,7 @@ impl RequestedConnection {
 
     /// Takes the settings that the checks have found, and returns the channel.
     pub(super) fn take(&mut self, exam: &Examination) -> Result<ChannelConfig, Problem> {
-        let day = |at| base::clock::rfc3339(at).split('T').next().unwrap_or_default().to_owned();
+        let day = |at| runtime::clock::rfc3339(at).split('T').next().unwrap_or_default().to_owned();
         let by_life =
             if self.settings.get("credential_ends").is_none() { exam.secret_life_ms } else { None };
         // The age of a secret that the cluster has already is unknown.
@@ -287,7 +287,7 @@ impl RequestedConnection {
             if self.stored.get("api.client_secret") == self.settings.get("api.client_secret") {
                 self.stored.get("credential_ends").map(Into::into)
             } else {
-                Some(day(base::clock::now_ms() + life_ms))
+                Some(day(runtime::clock::now_ms() + life_ms))
             }
         });
         if let Some(ends) = exam.credential_ends.map(day).or(by_life) {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use axum::extract::State;
 use axum::http::HeaderMap;
-use model::changes::{DryRun, Imported};
+use schema::changes::{DryRun, Imported};
 use state::Data;
 use state::allocation::policy::{Mode, Policy, Weights};
 

@@ -14,16 +14,16 @@ use crate::channels::closed_until;
 use crate::http::extract::{Json, Path, Query};
 use crate::http::view;
 use crate::{AdminApi, Problem};
-use base::clock::rfc3339;
 use config::in_percent;
-use model::errors::decode_optional;
-use model::explain::{At, ComputationStep, ExplainQuery, Explained, Exposed, KitPart, Matched};
-use model::movements::MovementDetails;
-use model::stock::UnitsByKind;
 use node::leader::poisson::float;
 use node::leader::velocity::lag_of;
 use node::replica::Frozen;
 use node::replica::history::History;
+use runtime::clock::rfc3339;
+use schema::errors::decode_optional;
+use schema::explain::{At, ComputationStep, ExplainQuery, Explained, Exposed, KitPart, Matched};
+use schema::movements::MovementDetails;
+use schema::stock::UnitsByKind;
 
 /// Movements that are shown.
 const MOVEMENTS: usize = 10;

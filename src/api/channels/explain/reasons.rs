@@ -9,8 +9,8 @@ use state::sync::unshipped::resalable;
 use super::{ExplainPath, listing_name};
 use crate::channels::awaited;
 use crate::stock::off_sale;
-use base::clock::rfc3339;
-use model::off_sale::OffSaleUnits;
+use runtime::clock::rfc3339;
+use schema::off_sale::OffSaleUnits;
 
 const DUE: &str = "it is due, and waits for its turn";
 pub(super) const UNSHIPPED: &str =

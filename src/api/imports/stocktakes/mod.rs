@@ -20,9 +20,9 @@ use crate::http::route::{Route, routes};
 use crate::http::view;
 use crate::stock::locations::known_locations;
 use crate::{AdminApi, Problem, changes};
-use model::changes::{DryRun, ImportQuery, Imported};
-use model::page::{ListPage, Paging};
-use model::stocktakes::{
+use schema::changes::{DryRun, ImportQuery, Imported};
+use schema::page::{ListPage, Paging};
+use schema::stocktakes::{
     ApplyStocktakeQuery, NewCounts, NewStocktake, SavedCounts, StocktakeDetails, StocktakeQuery,
     StocktakeSummary, StocktakeView,
 };

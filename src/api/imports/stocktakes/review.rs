@@ -13,13 +13,13 @@ use super::{find, invalid};
 use crate::Problem;
 use crate::http::view::count;
 use crate::imports::chunks::{Chunks, Lined, Plan, PlannedLevel, PlannedRows};
-use base::clock::rfc3339;
-use model::stocktakes::{
+use node::replica::Frozen;
+use node::replica::history::History;
+use runtime::clock::rfc3339;
+use schema::stocktakes::{
     StocktakeDetails, StocktakeLine, StocktakeStatus, StocktakeSummary, StocktakeTotals,
     StocktakeView,
 };
-use node::replica::Frozen;
-use node::replica::history::History;
 
 const OVERRULED: &str = "a later count outside this stocktake stands, so this one is left out, also of past stock values";
 const MOVED_BETWEEN: &str =

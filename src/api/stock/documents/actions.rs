@@ -19,8 +19,8 @@ use crate::imports::run::begun;
 use crate::stock::location_kinds::master_warning;
 use crate::stock::locations::known_locations;
 use crate::{AdminApi, Problem, changes};
-use model::documents::{DocumentAction, DocumentRequest, DocumentResult};
 use node::replica::history::History;
+use schema::documents::{DocumentAction, DocumentRequest, DocumentResult};
 
 fn invalid(reason: &str) -> Problem {
     Problem::unprocessable("invalid", reason)

@@ -20,12 +20,12 @@ use crate::http::calendar::Calendar;
 use crate::http::extract::{Json, Query};
 use crate::http::view;
 use crate::{AdminApi, Problem};
-use base::clock::{now_ms, rfc3339};
-use model::documents::{
+use runtime::clock::{now_ms, rfc3339};
+use schema::documents::{
     DocumentDetails, DocumentLineDetails, DocumentQuery, DocumentStatus, DocumentType,
     DocumentsQuery,
 };
-use model::page::{ListPage, Paging};
+use schema::page::{ListPage, Paging};
 
 /// Lines of a document whose levels are checked for a master.
 const MASTER_LINES_MAX: usize = 100;

@@ -12,8 +12,8 @@ use super::rows::{Cell, RowWriter};
 use super::{ExportChunks, body, headers, turn};
 use crate::http::extract::{Path, Query};
 use crate::{AdminApi, Problem};
-use model::export::ExportFormat;
-use model::manage::ChannelExportQuery;
+use schema::export::ExportFormat;
+use schema::manage::ChannelExportQuery;
 
 /// One listing. An import reads `available` or `on_hand`, so only one listing of a level has that.
 #[derive(Serialize)]

@@ -14,8 +14,8 @@ use super::rows::{Cell, RowWriter};
 use crate::imports::{details, edits};
 use crate::stock::{check_lengths, is_excused, search, takes};
 use crate::{AdminApi, Problem};
-use model::export::{ExportFilters, ExportFormat, ExportKind, ExportQuery};
-use model::stock::{SkuFilters, StockCondition};
+use schema::export::{ExportFilters, ExportFormat, ExportKind, ExportQuery};
+use schema::stock::{SkuFilters, StockCondition};
 
 /// The number of columns of levels in `plain-csv`. Programs may rely on it.
 const PLAIN_COLUMNS: usize = 8;
@@ -152,7 +152,8 @@ impl LevelExport {
         let is_plain = matches!(self.format, ExportFormat::PlainCsv) && !self.is_of_products;
         let all: &'static [&'static str] = &LEVEL_COLUMNS;
         let columns = if is_plain { all.split_at(PLAIN_COLUMNS).0 } else { all };
-        let (mut rows, now) = (RowWriter::new(self.format, columns, out)?, base::clock::now_ms());
+        let (mut rows, now) =
+            (RowWriter::new(self.format, columns, out)?, runtime::clock::now_ms());
         let only_at = self.filters.location.as_deref().map(|name| data.location_named(name));
         for SkuPosition { sku, .. } in self.skus(data) {
             let Some(stock) = data.stock.get(&sku) else { continue };

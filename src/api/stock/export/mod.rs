@@ -22,10 +22,10 @@ use crate::http::extract::Query;
 use crate::http::view;
 use crate::{AdminApi, Problem};
 use levels::LevelExport;
-use model::export::{ExportFilters, ExportFormat, ExportKind, ExportQuery};
 use node::replica::Frozen;
 use node::replica::history::History;
 use rows::RowWriter;
+use schema::export::{ExportFilters, ExportFormat, ExportKind, ExportQuery};
 
 /// The columns of the movements, in the order of their fields in JSON.
 const MOVEMENT_COLUMNS: [&str; 17] = [
@@ -110,7 +110,7 @@ pub(crate) fn body(
     write: impl FnOnce(&mut ExportChunks) -> io::Result<()> + Send + 'static,
 ) -> Body {
     let (to, chunks) = mpsc::channel(CHUNKS_WAITING);
-    base::task::blocking(move || {
+    runtime::task::blocking(move || {
         let mut out = ExportChunks { to, buffer: Vec::new(), runtime: Handle::current() };
         // A client that disconnected is no fault of this node. One that still waits sees the stream break off.
         if let Err(error) = write(&mut out).and_then(|()| out.finish()) {

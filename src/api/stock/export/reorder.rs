@@ -11,8 +11,8 @@ use super::{ExportChunks, body, headers, turn};
 use crate::http::extract::Query;
 use crate::stock::reorder::{Forecast, Need};
 use crate::{AdminApi, Problem};
-use model::export::ExportFormat;
-use model::reorder::ReorderExportQuery;
+use schema::export::ExportFormat;
+use schema::reorder::ReorderExportQuery;
 
 /// A receipt reads `sku` and `expected`, which has the units to order.
 const COLUMNS: [&str; 7] =

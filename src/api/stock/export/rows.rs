@@ -6,8 +6,8 @@ use serde::Serialize;
 
 use super::ExportChunks;
 use super::xlsx::Workbook;
-use model::export::ExportFormat;
-use model::movements::MovementDetails;
+use schema::export::ExportFormat;
+use schema::movements::MovementDetails;
 use sheets::name::guarded;
 
 /// A cell of a table.

@@ -8,8 +8,8 @@ use super::{body, headers, turn};
 use crate::http::extract::Query;
 use crate::stock::value::{amount, valued_levels};
 use crate::{AdminApi, Problem};
-use model::export::ExportFormat;
-use model::report::ValueQuery;
+use schema::export::ExportFormat;
+use schema::report::ValueQuery;
 
 const COLUMNS: [&str; 6] = ["sku", "name", "location", "units", "cost", "value"];
 

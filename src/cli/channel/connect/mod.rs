@@ -13,16 +13,16 @@ use crate::cli::ask::{client, fetch, fetch_with_timeout, patiently};
 use crate::cli::import::change::{self, Consent, EXTRA_TIMEOUT};
 use crate::cli::output::{Rows, cell, headings, line, lines, progress, show};
 use crate::cli::{CommandError, NodeAddress, Output, channel, one_of};
-use base::terminal::print_error;
 use client::{ApiResponse, ClientError, calls};
 use connectors::ChannelKind;
 use connectors::settings::ChannelSettings;
-use model::OpenEnum;
-use model::catalogue::Linking;
-use model::channel_test::ChannelTestRequest;
-use model::channels::EditTreatment;
-use model::conditions::Code;
-use model::connect::{
+use runtime::terminal::print_error;
+use schema::OpenEnum;
+use schema::catalogue::Linking;
+use schema::channel_test::ChannelTestRequest;
+use schema::channels::EditTreatment;
+use schema::conditions::Code;
+use schema::connect::{
     ConnectRequest, ConnectStage, ConnectionDetails, ConnectionStep, OpeningChoice, OpeningDetails,
     OpeningSource, SaleDelay,
 };
@@ -364,7 +364,7 @@ fn differences(name: &str, found: &OpeningDetails) -> Rows {
     if let Some(levels) = found.replaced.filter(|levels| *levels > 0) {
         rows.push(vec![format!(
             "{} will change to the quantity in {name}, also with `new`. Only `ledger` keeps the differences",
-            base::text::counted(levels, "stock level")
+            runtime::text::counted(levels, "stock level")
         )]);
     }
     if *different > 0 {

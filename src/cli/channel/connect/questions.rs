@@ -10,10 +10,10 @@ use crate::cli::CommandError;
 use crate::cli::ask::{client, fetch};
 use crate::cli::import::change::EXTRA_TIMEOUT;
 use crate::cli::output::{Rows, line, lines};
-use base::terminal::print_error;
 use client::{ApiResponse, ClientError, calls};
 use connectors::ChannelKind;
-use model::connect::{
+use runtime::terminal::print_error;
+use schema::connect::{
     ChallengeDetails, ConnectRequest, ConnectionDetails, KindDetails, KindKey, PastedConsent,
 };
 

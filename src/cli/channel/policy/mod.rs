@@ -14,10 +14,10 @@ use crate::cli::ask::{fetch, fetch_all, fetch_with_timeout};
 use crate::cli::import::change::{self, Consent, EXTRA_TIMEOUT};
 use crate::cli::output::{line, lines, show};
 use crate::cli::{CommandError, NodeAddress};
-use base::terminal::{print_error, print_line};
 use client::{ApiCall, ApiResponse, calls};
 use config::PolicyConfig;
-use model::changes::{DryRun, Preview};
+use runtime::terminal::{print_error, print_line};
+use schema::changes::{DryRun, Preview};
 
 #[derive(Subcommand)]
 pub(crate) enum PolicyCommand {

@@ -10,7 +10,7 @@ use super::{Awaited, NewNode, files, start};
 use crate::cli::CommandError;
 use crate::cli::serve::{ADOPTED_CONFIG, NEWCOMER_CONFIG, NEWCOMER_TIMING};
 use config::Config;
-use model::joining::{AuthorityFiles, GrantedToken, NodeGrant};
+use schema::joining::{AuthorityFiles, GrantedToken, NodeGrant};
 
 pub(super) async fn run(mut node: NewNode, authority: AuthorityFiles) -> Result<(), CommandError> {
     let path = files::absolute(&node.data_dir).join(NEWCOMER_CONFIG);

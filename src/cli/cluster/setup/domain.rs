@@ -4,7 +4,7 @@
 
 use std::net::{IpAddr, UdpSocket};
 
-use base::terminal::print_error;
+use runtime::terminal::print_error;
 
 /// Warns of each domain that may not lead to this machine.
 pub(super) async fn check(domains: &[String]) {

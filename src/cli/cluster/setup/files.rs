@@ -10,7 +10,7 @@ use cluster::durable;
 
 use super::NewNode;
 use crate::cli::serve::NEWCOMER_CONFIG;
-use model::joining::{GrantedToken, NodeGrant};
+use schema::joining::{GrantedToken, NodeGrant};
 use server::FirstStart;
 
 /// The config that the package installs. It may be replaced while nobody has changed it. No release may change it: dpkg

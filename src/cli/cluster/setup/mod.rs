@@ -15,14 +15,14 @@ use clap::Args;
 use crate::cli::CommandError;
 use crate::cli::ask::patiently;
 use crate::cli::serve::{self, random_secret};
-use base::clock::now_ms;
-use base::http::{Authorities, is_loopback};
-use base::terminal::{print_error, print_line};
 use client::{ApiClient, calls};
 use config::Invitation;
-use model::cluster::{CertificateUse, ClusterStatus};
-use model::joining::{AuthorityFiles, GrantedToken, JoinRequest, NodeGrant};
 use node::tls::Authority;
+use runtime::clock::now_ms;
+use runtime::http::{Authorities, is_loopback};
+use runtime::terminal::{print_error, print_line};
+use schema::cluster::{CertificateUse, ClusterStatus};
+use schema::joining::{AuthorityFiles, GrantedToken, JoinRequest, NodeGrant};
 use server::FirstStart;
 
 /// The config that the package's unit starts.

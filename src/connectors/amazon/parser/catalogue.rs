@@ -4,10 +4,10 @@
 //! The report is requested with English headings. Those of other languages are read too, since Amazon only calls that a
 //! preference. Its columns differ between marketplaces and accounts.
 
-use channels::catalogue::{CataloguePage, description};
-use channels::json;
-use channels::listings::{alone, named_by_sku, page_of};
-use channels::report::{ReportLayout, ReportRow};
+use parsing::catalogue::{CataloguePage, description};
+use parsing::json;
+use parsing::listings::{alone, named_by_sku, page_of};
+use parsing::report::{ReportLayout, ReportRow};
 use serde::Deserialize;
 use serde_json::Value;
 use types::catalogue::{CatalogueItem, Product, Tracking};
@@ -156,7 +156,7 @@ fn product(item: &Value) -> Result<Product, String> {
     let places = sources.map(|stock| json::name("a supply source", &stock.code));
     let quantity = stocks.iter().filter_map(|stock| stock.quantity).reduce(i64::saturating_add);
     let is_fulfilled = stocks.iter().any(|stock| is_amazons(&stock.code));
-    let updated = summary("/0/lastUpdatedDate").and_then(|at| channels::time::rfc3339(at).ok());
+    let updated = summary("/0/lastUpdatedDate").and_then(|at| parsing::time::rfc3339(at).ok());
     let product = alone(CatalogueItem {
         description: description(summary("/0/itemName"), barcode, summary("/0/mainImage/link")),
         places: places.collect::<Result<_, _>>()?,

@@ -2,8 +2,8 @@
 //!
 //! Source: `fbaInventory.json` in Amazon's `selling-partner-api-models`.
 
-use channels::json;
-use channels::managed::{ManagedLevel, ManagedPage};
+use parsing::json;
+use parsing::managed::{ManagedLevel, ManagedPage};
 use serde_json::Value;
 
 /// Parses one page. Inbound, reserved and unfulfillable units are not free.

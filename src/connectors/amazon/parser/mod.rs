@@ -15,10 +15,10 @@ pub mod poll;
 #[cfg(test)]
 mod tests;
 
-use channels::json::{self, Scalar, dead, shaped};
-use channels::lines::OddLines;
-use channels::signature::sns;
-use channels::{ParseResult, Parsed, Verified, plain_id, time};
+use parsing::json::{self, Scalar, dead, shaped};
+use parsing::lines::OddLines;
+use parsing::signature::sns;
+use parsing::{ParseResult, Parsed, Verified, plain_id, time};
 use serde::Deserialize;
 use serde_json::Value;
 use types::catalogue::CatalogueFact;
@@ -286,8 +286,7 @@ fn outdated(payload: &Value) -> Result<ParseResult, String> {
         #[serde(rename = "Sku", alias = "sku")]
         sku: Scalar,
     }
-    let id =
-        channels::listings::named_by_sku(&shaped::<StatusChange>(payload)?.sku.text())?.spec.id;
+    let id = parsing::listings::named_by_sku(&shaped::<StatusChange>(payload)?.sku.text())?.spec.id;
     Ok(ParseResult::Facts(vec![Fact::Catalogue(CatalogueFact::Outdated { id })]))
 }
 
@@ -310,7 +309,7 @@ fn shown(payload: &Value, version: u64) -> Result<ParseResult, String> {
         listing: sku.clone(),
         sku: Some(sku),
         location: place
-            .map(|code| channels::json::name("a FulfillmentChannelCode", &code))
+            .map(|code| parsing::json::name("a FulfillmentChannelCode", &code))
             .transpose()?,
         quantity: read.quantity.units()?,
         version,

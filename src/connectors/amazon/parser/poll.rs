@@ -1,9 +1,9 @@
 //! Parses answers of `searchOrders` and `getOrder` of the Orders API 2026-01-01, requested with [`INCLUDED_DATA`].
 
-use channels::json::{self, Scalar, shaped};
-use channels::lines::OddLines;
-use channels::poll::{PolledRecord, RecordsPage};
-use channels::{ParseResult, reasons, time};
+use parsing::json::{self, Scalar, shaped};
+use parsing::lines::OddLines;
+use parsing::poll::{PolledRecord, RecordsPage};
+use parsing::{ParseResult, reasons, time};
 use serde::Deserialize;
 use serde_json::Value;
 use types::fact::Fact;

@@ -9,8 +9,8 @@
 
 use std::collections::BTreeMap;
 
-use channels::catalogue::description;
-use channels::json;
+use parsing::catalogue::description;
+use parsing::json;
 use serde::Deserialize;
 use types::catalogue::{CatalogueItem, ListingSpec, Product, Tracking};
 

@@ -8,9 +8,9 @@ mod tests;
 pub mod trading;
 pub mod xml;
 
-use channels::json::{self, Scalar, shortened};
-use channels::{ParseResult, Parsed, Verified, personal, plain_id, time};
 use http::HeaderMap;
+use parsing::json::{self, Scalar, shortened};
+use parsing::{ParseResult, Parsed, Verified, personal, plain_id, time};
 use serde::Deserialize;
 use serde_json::Value;
 use types::fact::{ErasureRequest, Fact};

@@ -1,9 +1,9 @@
 //! Parses answers of `getOrders` and `getOrder` of the Fulfillment API.
 
-use channels::json::{self, Scalar};
-use channels::lines::OddLines;
-use channels::poll::{PolledRecord, RecordsPage};
-use channels::{ParseResult, reasons, time};
+use parsing::json::{self, Scalar};
+use parsing::lines::OddLines;
+use parsing::poll::{PolledRecord, RecordsPage};
+use parsing::{ParseResult, reasons, time};
 use serde::Deserialize;
 use serde_json::Value;
 use types::fact::Fact;

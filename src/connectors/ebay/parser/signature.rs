@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use channels::signature::claim::header;
-use channels::signature::{BadSignature, Key, Scheme, SignedRequest, Verifier};
 use p256::ecdsa::signature::hazmat::PrehashVerifier;
 use p256::ecdsa::{Signature, VerifyingKey};
 use p256::pkcs8::DecodePublicKey;
+use parsing::signature::claim::header;
+use parsing::signature::{BadSignature, Key, Scheme, SignedRequest, Verifier};
 use serde::Deserialize;
 use sha2::Sha256;
 
@@ -31,7 +31,7 @@ impl Claim {
     fn of(request: &SignedRequest<'_>) -> Result<Self, BadSignature> {
         let text = STANDARD.decode(header(request.headers, &["x-ebay-signature"])?);
         let claim: Self =
-            channels::json::read(&text.map_err(|_| BadSignature)?).map_err(|_| BadSignature)?;
+            parsing::json::read(&text.map_err(|_| BadSignature)?).map_err(|_| BadSignature)?;
         let plain = |c: u8| c.is_ascii_alphanumeric() || c == b'-';
         let named = (1..=64).contains(&claim.kid.len()) && claim.kid.bytes().all(plain);
         if named && claim.alg.eq_ignore_ascii_case("ecdsa") { Ok(claim) } else { Err(BadSignature) }
@@ -98,16 +98,15 @@ impl EbayKey {
         if record.len() > RECORD_LEN_MAX {
             return Err(format!("a key record is longer than {RECORD_LEN_MAX} bytes"));
         }
-        let KeyRecord { key, algorithm, digest } = channels::json::read(record)?;
+        let KeyRecord { key, algorithm, digest } = parsing::json::read(record)?;
         if !algorithm.eq_ignore_ascii_case("ecdsa") {
             return Err(format!(
                 "no algorithm of ours: {:?}",
-                channels::json::shortened(&algorithm)
+                parsing::json::shortened(&algorithm)
             ));
         }
-        let digest = Digest::named(&digest).ok_or_else(|| {
-            format!("no digest of ours: {:?}", channels::json::shortened(&digest))
-        })?;
+        let digest = Digest::named(&digest)
+            .ok_or_else(|| format!("no digest of ours: {:?}", parsing::json::shortened(&digest)))?;
         let body = key.trim().strip_prefix("-----BEGIN PUBLIC KEY-----");
         let body = body.and_then(|body| body.strip_suffix("-----END PUBLIC KEY-----"));
         let mut body = body.ok_or("the key is no PEM of a public key")?.to_string();

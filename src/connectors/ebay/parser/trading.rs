@@ -5,9 +5,9 @@
 //! Source: eBay's reference of the Trading API, for `GetItem`, `GetSellerList`, `GetSellerEvents` and
 //! `ReviseInventoryStatus`.
 
-use channels::catalogue::ProductOutline;
-use channels::json::{self, shortened};
-use channels::time;
+use parsing::catalogue::ProductOutline;
+use parsing::json::{self, shortened};
+use parsing::time;
 use sha2::{Digest as _, Sha256};
 use types::limits::NAME_LEN_MAX;
 

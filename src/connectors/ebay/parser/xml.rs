@@ -6,7 +6,7 @@ use quick_xml::events::Event;
 
 pub use quick_xml::escape::escape;
 
-use channels::json::shortened;
+use parsing::json::shortened;
 
 /// Most levels of a document. The answers that are asked for have 8.
 const DEPTH_MAX: usize = 32;

@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use channels::json;
 use hyper::StatusCode;
+use parsing::json;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;

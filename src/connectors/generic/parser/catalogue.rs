@@ -1,9 +1,9 @@
 //! Parses an adapter's listings: its answers to `catalogue.list` and `catalogue.get`, and the data of `product.changed`.
 
-use channels::catalogue::{CataloguePage, LookupResult, description};
-use channels::json::{self, Scalar};
-use channels::listings::{alone, page_of, with_id};
-use channels::time;
+use parsing::catalogue::{CataloguePage, LookupResult, description};
+use parsing::json::{self, Scalar};
+use parsing::listings::{alone, page_of, with_id};
+use parsing::time;
 use serde::Deserialize;
 use serde_json::Value;
 use types::catalogue::{CatalogueItem, Product, Tracking};

@@ -7,11 +7,11 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use channels::json::{self, Scalar, shortened};
-use channels::lines::OddLines;
-use channels::originals::{Originals, order_key};
-use channels::{ParseResult, Parsed, Verified, plain_id, time};
 use http::HeaderMap;
+use parsing::json::{self, Scalar, shortened};
+use parsing::lines::OddLines;
+use parsing::originals::{Originals, order_key};
+use parsing::{ParseResult, Parsed, Verified, plain_id, time};
 use serde::Deserialize;
 use serde_json::Value;
 use types::catalogue::CatalogueFact;

@@ -1,7 +1,7 @@
 //! Parses an adapter's answer to `changes.list`: the deliveries that it would send by webhook, in pages.
 
-use channels::json::{self, Scalar};
-use channels::poll::{PolledRecord, RecordsPage};
+use parsing::json::{self, Scalar};
+use parsing::poll::{PolledRecord, RecordsPage};
 use serde::Deserialize;
 use serde_json::Value;
 

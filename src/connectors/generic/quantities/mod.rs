@@ -6,9 +6,9 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use channels::json::Scalar;
 use hyper::StatusCode;
 use parking_lot::Mutex;
+use parsing::json::Scalar;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use types::limits::QUANTITY_MAX;

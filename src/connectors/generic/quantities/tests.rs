@@ -2,10 +2,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
-use channels::ParseResult;
 use http_body_util::Full;
 use hyper::Response;
 use marketplace::fake::{Fake, FakeRequest, reply_with};
+use parsing::ParseResult;
 
 use super::*;
 use crate::api::{ApiError, ChannelApi};
@@ -109,7 +109,7 @@ async fn the_manual_shows_what_is_asked_and_answered() {
         adapter: adapter(&fake),
         settings: crate::generic::parser::SenderSettings::default(),
     };
-    let since = base::clock::parse_rfc3339(request["data"]["since"].as_str().unwrap()).unwrap();
+    let since = runtime::clock::parse_rfc3339(request["data"]["since"].as_str().unwrap()).unwrap();
     let page = orders.changes(since, None).await.unwrap();
     assert_eq!(asked(&fake, &request), request);
     assert_eq!(page.next.as_deref(), response["next"].as_str());

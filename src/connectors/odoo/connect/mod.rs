@@ -2,7 +2,7 @@
 //!
 //! Source: answers of Odoo 18.0 and 19.0.
 
-use channels::site::site_of;
+use parsing::site::site_of;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -314,9 +314,9 @@ impl DatabaseChecks<'_> {
         let fix = "If it expires, give that date as credential_ends";
         let keys: Vec<ApiKey> =
             self.exam.optional("reading the key's expiry date", keys, fix).unwrap_or_default();
-        let end = |key: &ApiKey| channels::time::utc(key.expiration_date.as_str()?).ok();
+        let end = |key: &ApiKey| parsing::time::utc(key.expiration_date.as_str()?).ok();
         let valid =
-            keys.iter().map(end).filter(|end| end.is_none_or(|end| end > base::clock::now_ms()));
+            keys.iter().map(end).filter(|end| end.is_none_or(|end| end > runtime::clock::now_ms()));
         if let [end] = valid.collect::<Vec<_>>().as_slice() {
             self.exam.credential_ends = *end;
         }

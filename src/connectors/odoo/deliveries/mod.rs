@@ -218,7 +218,7 @@ impl OdooErp {
         domain: Value,
         fields: &[&str],
     ) -> Result<Vec<T>, ApiError> {
-        channels::json::read(&self.odoo.find(model, domain, fields).await?)
+        parsing::json::read(&self.odoo.find(model, domain, fields).await?)
             .map_err(ApiError::Unreadable)
     }
 
@@ -279,7 +279,7 @@ impl OdooErp {
         let domain = json!([["id", "=", id(&goods.product.uom_id)]]);
         let found: Vec<Value> = self.list("uom.uom", domain, &["rounding"]).await?;
         let step =
-            found.first().and_then(|unit| channels::json::amount(unit.get("rounding")?.as_f64()?));
+            found.first().and_then(|unit| parsing::json::amount(unit.get("rounding")?.as_f64()?));
         let step = step.filter(|step| *step > 0).unwrap_or(Amount::ERP_STEP);
         match amounts()
             .find(|(_, amount)| step * amount.div_ceil(step) - *amount >= Amount::ERP_STEP)
@@ -313,7 +313,7 @@ impl OdooErp {
         }
         let own = lines.iter().filter(|line| holder(line) == Some(one.id));
         let reserved: f64 = own.filter_map(|line| line.get(field)?.as_f64()).sum();
-        Ok(Some(channels::json::amount(reserved).unwrap_or_default()))
+        Ok(Some(parsing::json::amount(reserved).unwrap_or_default()))
     }
 
     /// Calls a method of transfers.

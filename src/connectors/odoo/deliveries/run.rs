@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::{once, repeat};
 
-use channels::json::number;
+use parsing::json::number;
 use serde_json::{Value, json};
 use types::Amount;
 use types::erp::DeliveryLine;

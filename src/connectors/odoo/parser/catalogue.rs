@@ -2,9 +2,9 @@
 //!
 //! Each variant stands alone: the ids of templates are numbers too, and would be taken for those of variants.
 
-use channels::catalogue::{CataloguePage, description, unit_cost};
-use channels::json;
-use channels::listings::{alone, page_of, with_id};
+use parsing::catalogue::{CataloguePage, description, unit_cost};
+use parsing::json;
+use parsing::listings::{alone, page_of, with_id};
 use serde_json::Value;
 use types::catalogue::{CatalogueItem, Product, Tracking};
 

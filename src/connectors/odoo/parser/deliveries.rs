@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use channels::json;
-use channels::poll::PolledRecord;
+use parsing::json;
+use parsing::poll::PolledRecord;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use types::Amount;

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use channels::json;
-use channels::kits::{Kit, Product};
+use parsing::json;
+use parsing::kits::{Kit, Product};
 use serde_json::Value;
 use types::limits::{KIT_COMPONENTS_MAX, KIT_DEPTH_MAX};
 

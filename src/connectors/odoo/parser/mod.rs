@@ -23,9 +23,9 @@ mod tree;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use channels::json::{self, shortened};
-use channels::{ParseResult, Parsed, Verified, time};
 use http::HeaderMap;
+use parsing::json::{self, shortened};
+use parsing::{ParseResult, Parsed, Verified, time};
 use serde_json::Value;
 use types::Amount;
 use types::catalogue::CatalogueFact;

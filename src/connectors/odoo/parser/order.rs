@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use channels::lines::OddLines;
-use channels::{ParseResult, json};
+use parsing::lines::OddLines;
+use parsing::{ParseResult, json};
 use serde_json::Value;
 use types::Amount;
 use types::erp::{ErpFact, ErpImage, ErpOrigin, LineLocation, LineRemainders, OrderMove};

@@ -1,7 +1,7 @@
 //! Parses answers of Odoo's API: the lists of records that `search_read` returns.
 
-use channels::poll::{PolledRecord, RecordsPage};
-use channels::{ParseResult, json, time};
+use parsing::poll::{PolledRecord, RecordsPage};
+use parsing::{ParseResult, json, time};
 use serde_json::{Value, json};
 use types::erp::{ErpFact, RecordMark};
 use types::fact::Fact;

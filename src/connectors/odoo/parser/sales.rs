@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use channels::ParseResult;
-use channels::json::shortened;
-use channels::originals::{Originals, order_name};
-use channels::poll::PolledRecord;
+use parsing::ParseResult;
+use parsing::json::shortened;
+use parsing::originals::{Originals, order_name};
+use parsing::poll::PolledRecord;
 use serde_json::{Value, json};
 use types::erp::ErpOrigin;
 use types::order::{LineImage, OrderTraits, OriginalNumber};

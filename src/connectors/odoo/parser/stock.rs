@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use channels::poll::{PolledRecord, RecordsPage};
-use channels::{ParseResult, json};
+use parsing::poll::{PolledRecord, RecordsPage};
+use parsing::{ParseResult, json};
 use serde_json::{Value, json};
 use types::Amount;
 use types::erp::{ErpFact, FreeStock, OnHand, OpenMove, OrderDelivery, OrderedAmount};

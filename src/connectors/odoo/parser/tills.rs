@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use channels::json;
-use channels::kits::Kit;
+use parsing::json;
+use parsing::kits::Kit;
 use serde_json::Value;
 
 use super::order::all;

@@ -107,7 +107,7 @@ impl OdooStockClient {
                 PushError::Suspect(reason) => PushError::Refused(reason),
                 error => compared::unset(error),
             })?;
-        channels::json::shaped(&records)
+        parsing::json::shaped(&records)
             .map_err(|_| PushError::Refused(format!("the response is no list of {model}")))
     }
 
@@ -442,7 +442,7 @@ fn at(address: &OfferAddress) -> Result<At, String> {
 fn shown(addresses: &[OfferAddress], shelves: &Shelves) -> Vec<Shown> {
     let shown = |address: &OfferAddress| {
         let on_hand = shelves.get(&at(address)?).map_or(0.0, QuantShelf::on_hand);
-        let on_hand = channels::json::whole_units(on_hand).map(|units| units.max(0));
+        let on_hand = parsing::json::whole_units(on_hand).map(|units| units.max(0));
         on_hand.ok_or_else(|| "its quantity is out of range".into())
     };
     addresses.iter().map(shown).collect()
@@ -450,8 +450,8 @@ fn shown(addresses: &[OfferAddress], shelves: &Shelves) -> Vec<Shown> {
 
 /// The quantity that a push of whole units sets. Odoo keeps its part of a unit, which kits may take.
 fn counted(shelf: &QuantShelf, units: i64) -> f64 {
-    let part = channels::json::amount(shelf.on_hand())
-        .and_then(|all| channels::json::number(all.positive().remainder()).as_f64());
+    let part = parsing::json::amount(shelf.on_hand())
+        .and_then(|all| parsing::json::number(all.positive().remainder()).as_f64());
     f64::from(i32::try_from(units).unwrap_or(i32::MAX)) + part.unwrap_or(0.0)
 }
 

@@ -8,8 +8,8 @@
 use std::future::ready;
 use std::sync::{Arc, Mutex};
 
-use channels::ParseResult;
 use marketplace::fake::{Fake, FakeRequest, reply_with};
+use parsing::ParseResult;
 use serde_json::{Value, json};
 use state::command::origin::{Lane, Origin};
 use state::command::{Delivery, Segment, SkuSettings};
@@ -207,7 +207,7 @@ impl Week {
         self.count(&cup, 30).await;
         self.count(&saucer, 20).await;
         let now = self.first("stock.move", json!([]), "date").await;
-        self.stamp.now = channels::time::utc(now.as_str().unwrap()).unwrap();
+        self.stamp.now = parsing::time::utc(now.as_str().unwrap()).unwrap();
         for (name, kind) in [("shop", "shopify"), ("odoo", "odoo")] {
             let definition = Definition { pushes: false, ..Definition::new(kind, "main") };
             self.apply(Command::PutChannel { name: name.into(), definition });
@@ -216,7 +216,7 @@ impl Week {
         let parts = self.erp.kits().await.unwrap().remove(0).parts.unwrap().into_iter();
         let components = Some(
             parts
-                .map(|(part, units)| (part.sku.unwrap(), channels::json::amount(units).unwrap()))
+                .map(|(part, units)| (part.sku.unwrap(), parsing::json::amount(units).unwrap()))
                 .collect(),
         );
         self.apply(Command::Map {

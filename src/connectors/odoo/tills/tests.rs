@@ -4,8 +4,8 @@ use std::future::ready;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use channels::ParseResult;
 use marketplace::fake::{Fake, FakeRequest, reply_with};
+use parsing::ParseResult;
 use types::erp::ErpFact;
 use types::fact::Fact;
 

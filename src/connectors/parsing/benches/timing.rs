@@ -12,9 +12,9 @@ use std::fmt::Write as _;
 use std::hint::black_box;
 use std::time::Instant;
 
-use channels::signature::{Scheme, SignedRequest, verify};
 use hmac::{Hmac, KeyInit, Mac};
 use http::{HeaderMap, HeaderValue, Method};
+use parsing::signature::{Scheme, SignedRequest, verify};
 use sha2::Sha256;
 
 const SECRET: &str = "a-secret-of-some-length";

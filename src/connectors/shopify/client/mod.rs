@@ -15,9 +15,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use base::http::millis;
 use hyper::StatusCode;
 use parking_lot::Mutex;
+use runtime::http::millis;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -137,7 +137,7 @@ impl ShopifyClient {
     async fn call(&self, query: &str, variables: &Value) -> Result<GraphQl, PushError> {
         let response = self.store.change(query, variables).await?;
         check_status(&response)?;
-        channels::json::read(&response.body)
+        parsing::json::read(&response.body)
             .map_err(|error| PushError::Unknown(format!("the response is no GraphQL: {error}")))
     }
 }
@@ -183,7 +183,7 @@ impl QuantityApi for ShopifyClient {
         let response = self.call(SET, &json!({ "input": input, "key": key })).await?.into_data()?;
         let errors = response.value.pointer("/inventorySetQuantities/userErrors").cloned();
         let errors: Vec<UserError> = errors
-            .and_then(|errors| channels::json::shaped(&errors).ok())
+            .and_then(|errors| parsing::json::shaped(&errors).ok())
             .ok_or_else(|| PushError::Unknown("the response has no userErrors".into()))?;
         let outcomes = outcomes(rows.len(), &errors)?;
         let mut existing = self.aside.lock();

@@ -5,8 +5,8 @@
 //!
 //! Source: the schema of the GraphQL Admin API, version 2026-04.
 
-use channels::catalogue::{CataloguePage, LookupResult, description, unit_cost};
-use channels::{json, time};
+use parsing::catalogue::{CataloguePage, LookupResult, description, unit_cost};
+use parsing::{json, time};
 use serde::Deserialize;
 use serde_json::Value;
 use types::catalogue::{CatalogueItem, ListingSpec, Product, Tracking};

@@ -1,8 +1,8 @@
 //! The fields of an order that say where it comes from and whether it has ended. None of them is needed to book it, so a
 //! field of an unexpected type counts as missing.
 
-use channels::originals::Originals;
-use channels::time;
+use parsing::originals::Originals;
+use parsing::time;
 use serde::Deserialize;
 use serde_json::Value;
 use types::limits::{DAY_MS, MINUTE_MS};

@@ -37,8 +37,8 @@ pub mod signature;
 #[cfg(test)]
 mod tests;
 
-use channels::{Parsed, Verified, plain_id};
 use http::HeaderMap;
+use parsing::{Parsed, Verified, plain_id};
 
 /// Parses a verified webhook. The topic is not signed, so it is checked against the shape of the body.
 ///
@@ -61,7 +61,7 @@ fn gid(kind: &str, id: u64) -> String {
 /// The number in a global id, if the object is of this kind. The global id of an inventory level also has a query at
 /// its end.
 fn id_of(kind: &str, gid: &str) -> Result<u64, String> {
-    let shortened = channels::json::shortened;
+    let shortened = parsing::json::shortened;
     let tail = gid
         .strip_prefix("gid://shopify/")
         .and_then(|rest| rest.strip_prefix(kind))

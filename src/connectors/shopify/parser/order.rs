@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use channels::json;
-use channels::lines::OddLines;
+use parsing::json;
+use parsing::lines::OddLines;
 use types::fact::Fact;
 use types::limits::MINUTE_MS;
 use types::order::{
@@ -132,7 +132,7 @@ impl Order {
         let whole = lines.len() == self.lines.len();
         let order = self.id.to_string();
         let (placed, originals) = (self.marks.placed(), self.marks.originals());
-        let name = channels::originals::order_name(&self.marks.name, &order);
+        let name = parsing::originals::order_name(&self.marks.name, &order);
         let is_tracked = |id: &u64| lines.iter().any(|line| line.id == id.to_string());
         let assigned = self.assigned.iter().filter(|assigned| is_tracked(&assigned.line));
         let assigned = assigned.map(|assigned| {
@@ -202,7 +202,7 @@ impl Order {
             let open = ordered - removed.shipped - ended.get(&id).copied().unwrap_or(0);
             (open > 0).then(|| (id.to_string(), open))
         });
-        channels::reasons::out_of_stock(&self.id.to_string(), at, lines.collect())
+        parsing::reasons::out_of_stock(&self.id.to_string(), at, lines.collect())
     }
 
     fn shipments(&self) -> impl Iterator<Item = &Fulfillment> {

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use channels::json::{self, dead, shortened};
-use channels::{ParseResult, Verified, time};
+use parsing::json::{self, dead, shortened};
+use parsing::{ParseResult, Verified, time};
 use serde::Deserialize;
 use serde_json::Value;
 use types::fact::Fact;

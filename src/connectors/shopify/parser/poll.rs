@@ -15,8 +15,8 @@
 
 use std::collections::BTreeMap;
 
-use channels::poll::{PolledRecord, RecordsPage};
-use channels::{ParseResult, json, time};
+use parsing::poll::{PolledRecord, RecordsPage};
+use parsing::{ParseResult, json, time};
 use serde::Deserialize;
 use serde_json::Value;
 use types::fact::Fact;

@@ -1,7 +1,7 @@
 //! Parses the webhooks of products and inventory items. A subscription may leave out any field.
 
-use channels::catalogue::description;
-use channels::{ParseResult, json, time};
+use parsing::catalogue::description;
+use parsing::{ParseResult, json, time};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;

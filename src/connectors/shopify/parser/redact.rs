@@ -1,7 +1,7 @@
 //! Parses requests to erase personal data. Source: shopify.dev, "Privacy law compliance".
 
-use channels::json::{self, Scalar};
-use channels::{ParseResult, personal};
+use parsing::json::{self, Scalar};
+use parsing::{ParseResult, personal};
 use serde::Deserialize;
 use types::fact::{ErasureRequest, Fact};
 use types::limits::ERASURE_SUBJECTS_MAX;

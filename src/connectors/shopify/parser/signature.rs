@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use channels::signature::claim::{base64_mac, header};
-use channels::signature::keys::MacKeys;
-use channels::signature::{BadSignature, Scheme, SignedRequest, Verifier};
+use parsing::signature::claim::{base64_mac, header};
+use parsing::signature::keys::MacKeys;
+use parsing::signature::{BadSignature, Scheme, SignedRequest, Verifier};
 
 /// Takes the app's client secret, and during a rotation also the previous one.
 pub fn scheme<S: AsRef<str>>(secrets: &[S]) -> Result<Scheme, String> {

@@ -4,10 +4,10 @@ use std::sync::LazyLock;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use channels::signature::described::{Encoding, KeyForm, Timestamp, Unit};
-use channels::signature::sns::envelope;
-use channels::signature::{Description, Scheme, SignatureVerdict};
 use http::HeaderValue;
+use parsing::signature::described::{Encoding, KeyForm, Timestamp, Unit};
+use parsing::signature::sns::envelope;
+use parsing::signature::{Description, Scheme, SignatureVerdict};
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 

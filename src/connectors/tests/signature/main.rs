@@ -12,7 +12,7 @@ mod sns;
 #[path = "../support.rs"]
 mod support;
 
-use channels::signature::{MissingKey, Scheme};
+use parsing::signature::{MissingKey, Scheme};
 use serde_json::{Value, json};
 use stockraft_connectors::{ebay, shopify, walmart, woocommerce};
 

@@ -2,10 +2,10 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use channels::BadSignature;
-use channels::signature::described::{Encoding, KeyForm, Timestamp, Unit};
-use channels::signature::{Description, Scheme, SignatureVerdict};
 use hmac::{Hmac, KeyInit, Mac};
+use parsing::BadSignature;
+use parsing::signature::described::{Encoding, KeyForm, Timestamp, Unit};
+use parsing::signature::{Description, Scheme, SignatureVerdict};
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use sha2::Sha256;
 

@@ -1,8 +1,8 @@
 //! Promise: an SNS message is accepted only if it is recent, comes from one of the merchant's topics, and is signed
 //! with a key that a root certificate vouches for. No stranger can choose what this node fetches.
 
-use channels::signature::sns::{envelope, subscribe_url};
-use channels::signature::{MissingKey, Scheme, SnsCertificates};
+use parsing::signature::sns::{envelope, subscribe_url};
+use parsing::signature::{MissingKey, Scheme, SnsCertificates};
 use rcgen::{
     BasicConstraints, Certificate, CertificateParams, CustomExtension, IsCa, Issuer, KeyPair,
     date_time_ymd,
@@ -280,7 +280,7 @@ fn certificates_are_believed_only_up_to_a_root() {
     }
     // A key that is not RSA cannot verify anything, and must not cause a panic.
     let mut message = case("ok_notification_v2_no_subject");
-    message.key = Some(channels::signature::Key::Sns(alone.key()));
+    message.key = Some(parsing::signature::Key::Sns(alone.key()));
     assert!(!message.accepted());
 }
 

@@ -3,10 +3,10 @@
 //!
 //! Source: Walmart's OAS document of items, and its page "Request an item report".
 
-use channels::catalogue::{CataloguePage, LookupResult, description};
-use channels::json::{self, Scalar};
-use channels::listings::{alone, named_by_sku, page_of};
-use channels::report::{ReportLayout, ReportRow};
+use parsing::catalogue::{CataloguePage, LookupResult, description};
+use parsing::json::{self, Scalar};
+use parsing::listings::{alone, named_by_sku, page_of};
+use parsing::report::{ReportLayout, ReportRow};
 use serde::Deserialize;
 use serde_json::Value;
 use types::catalogue::{CatalogueItem, Product, Tracking};

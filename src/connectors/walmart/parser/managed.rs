@@ -2,8 +2,8 @@
 //!
 //! Source: Walmart's OAS document of inventory, and its page "WFS Get Inventory (New)".
 
-use channels::json;
-use channels::managed::{ManagedLevel, ManagedPage};
+use parsing::json;
+use parsing::managed::{ManagedLevel, ManagedPage};
 use serde_json::Value;
 
 fn text<'a>(value: &'a Value, path: &str) -> Option<&'a str> {
@@ -37,7 +37,7 @@ pub fn ship_node(body: &[u8], node: &str) -> Result<ManagedPage, String> {
         let mut nodes = row.get("nodes").and_then(Value::as_array).into_iter().flatten();
         let here = nodes.find(|stock| text(stock, "/shipNode") == Some(node));
         let free = here.map_or(Some(0), |stock| {
-            channels::json::whole_units(stock.pointer("/availToSellQty/amount")?.as_f64()?)
+            parsing::json::whole_units(stock.pointer("/availToSellQty/amount")?.as_f64()?)
         });
         ManagedLevel::new(text(row, "/sku"), None, free)
     })

@@ -9,9 +9,9 @@ pub mod signature;
 mod tests;
 mod webhook;
 
-use channels::json::{self, Scalar, shortened};
-use channels::{ParseResult, Parsed, Verified, plain_id};
 use http::HeaderMap;
+use parsing::json::{self, Scalar, shortened};
+use parsing::{ParseResult, Parsed, Verified, plain_id};
 use serde::Deserialize;
 use serde_json::Value;
 use types::catalogue::CatalogueFact;
@@ -99,7 +99,7 @@ fn outdated(event: &str, payload: &Value) -> Option<ParseResult> {
         return None;
     }
     let sku = payload.get("sku")?.as_str()?;
-    let id = channels::listings::named_by_sku(sku).ok()?.spec.id;
+    let id = parsing::listings::named_by_sku(sku).ok()?.spec.id;
     Some(ParseResult::Facts(vec![Fact::Catalogue(CatalogueFact::Outdated { id })]))
 }
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use channels::json::{self, Scalar};
-use channels::{ParseResult, time};
+use parsing::json::{self, Scalar};
+use parsing::{ParseResult, time};
 use serde_json::Value;
 use types::fact::Fact;
 use types::order::{LineImage, OrderTraits};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use channels::json::{self, Scalar};
-use channels::lines::OddLines;
-use channels::poll::{PolledRecord, RecordsPage};
-use channels::{ParseResult, reasons};
+use parsing::json::{self, Scalar};
+use parsing::lines::OddLines;
+use parsing::poll::{PolledRecord, RecordsPage};
+use parsing::{ParseResult, reasons};
 use serde::Deserialize;
 use serde_json::Value;
 use types::fact::Fact;

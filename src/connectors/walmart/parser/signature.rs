@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use channels::signature::claim::{base64_mac, fresh, header, seconds};
-use channels::signature::keys::MacKeys;
-use channels::signature::{BadSignature, Scheme, SignedRequest, Verifier};
+use parsing::signature::claim::{base64_mac, fresh, header, seconds};
+use parsing::signature::keys::MacKeys;
+use parsing::signature::{BadSignature, Scheme, SignedRequest, Verifier};
 use sha2::{Digest, Sha256};
 
 /// Takes the webhook's secrets, and the most milliseconds that timestamps may differ from now.

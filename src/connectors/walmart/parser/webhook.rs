@@ -1,8 +1,8 @@
 //! Parses orders in webhooks.
 
-use channels::ParseResult;
-use channels::json::{self, Scalar};
-use channels::lines::OddLines;
+use parsing::ParseResult;
+use parsing::json::{self, Scalar};
+use parsing::lines::OddLines;
 use serde::Deserialize;
 use serde_json::Value;
 use types::fact::Fact;

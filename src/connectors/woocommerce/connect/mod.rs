@@ -2,8 +2,8 @@
 //!
 //! Source: answers of `WooCommerce` 10.5, and its `class-wc-auth.php`.
 
-use channels::site::site_of;
 use hyper::{StatusCode, Uri};
+use parsing::site::site_of;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

@@ -1,9 +1,9 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-use channels::signature::{SignedRequest, verify};
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 use marketplace::woocommerce::WoocommerceOptions;
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
+use parsing::signature::{SignedRequest, verify};
 
 use super::*;
 use crate::ChannelKind;

@@ -5,9 +5,9 @@
 //!
 //! Source: answers of `WooCommerce` 10.5.
 
-use channels::catalogue::{ProductOutline, description, unit_cost};
-use channels::json::{self, Scalar};
-use channels::time;
+use parsing::catalogue::{ProductOutline, description, unit_cost};
+use parsing::json::{self, Scalar};
+use parsing::time;
 use serde::Deserialize;
 use serde_json::Value;
 use types::catalogue::{CatalogueFact, CatalogueItem, Description, ListingSpec, Product, Tracking};

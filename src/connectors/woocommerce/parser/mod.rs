@@ -11,9 +11,9 @@ pub mod signature;
 mod tests;
 pub mod writes;
 
-use channels::json::{self, shortened};
-use channels::{ParseResult, Parsed, Verified};
 use http::HeaderMap;
+use parsing::json::{self, shortened};
+use parsing::{ParseResult, Parsed, Verified};
 use serde::Deserialize;
 use serde_json::Value;
 use types::catalogue::CatalogueFact;
@@ -58,7 +58,7 @@ pub fn parse(headers: &HeaderMap, body: Verified<'_>, settings: &OrderSettings) 
 /// An id for the webhook about an order or a product in the trash: its number and the header's hash.
 fn delivery_id(headers: &HeaderMap, number: &str) -> Option<String> {
     let sent = headers.get("x-wc-webhook-delivery-id")?.to_str().ok()?;
-    channels::plain_id(&format!("{number}/{sent}"))
+    parsing::plain_id(&format!("{number}/{sent}"))
 }
 
 fn interpret(topic: &str, body: &[u8], settings: &OrderSettings) -> Result<ParseResult, String> {

@@ -2,11 +2,11 @@
 
 use std::iter;
 
-use channels::json::{self, Measure, Scalar};
-use channels::lines::OddLines;
-use channels::originals::{Originals, order_key, order_name};
-use channels::stage::Stage;
-use channels::{ParseResult, time};
+use parsing::json::{self, Measure, Scalar};
+use parsing::lines::OddLines;
+use parsing::originals::{Originals, order_key, order_name};
+use parsing::stage::Stage;
+use parsing::{ParseResult, time};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use channels::json;
-use channels::poll::{PolledRecord, RecordsPage};
+use parsing::json;
+use parsing::poll::{PolledRecord, RecordsPage};
 use serde::Deserialize;
 use serde_json::Value;
 

@@ -1,7 +1,7 @@
 //! Parses a product or a variation of version 3 of the REST API.
 
-use channels::ParseResult;
-use channels::json::{self, Measure, Scalar};
+use parsing::ParseResult;
+use parsing::json::{self, Measure, Scalar};
 use serde::Deserialize;
 use serde_json::Value;
 use types::fact::Fact;

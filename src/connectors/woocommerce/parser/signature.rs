@@ -4,9 +4,9 @@
 
 use std::sync::Arc;
 
-use channels::signature::claim::{base64_mac, header};
-use channels::signature::keys::{self, MacKeys};
-use channels::signature::{BadSignature, Scheme, SignedRequest, Verifier};
+use parsing::signature::claim::{base64_mac, header};
+use parsing::signature::keys::{self, MacKeys};
+use parsing::signature::{BadSignature, Scheme, SignedRequest, Verifier};
 
 /// Takes secrets as the store shows them. `WooCommerce` uses `wp_specialchars_decode(secret, ENT_QUOTES)`
 /// as the key. So only the decoded form is accepted. The form with entities never signs anything, and would only be

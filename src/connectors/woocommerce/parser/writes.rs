@@ -1,7 +1,7 @@
 //! Parses a page of the plugin's log of stock writes. A report and a poll have the same body.
 
-use channels::poll::{PolledRecord, RecordsPage};
-use channels::{ParseResult, json};
+use parsing::poll::{PolledRecord, RecordsPage};
+use parsing::{ParseResult, json};
 use serde::{Deserialize, Serialize};
 use types::fact::{Fact, StockWrite, WriteOrigin};
 use types::limits::QUANTITY_MAX;

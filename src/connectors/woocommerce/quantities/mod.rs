@@ -340,7 +340,7 @@ impl Product {
         }
         match (&self.manage_stock, self.stock_quantity) {
             (Value::Bool(true), units) => {
-                let whole = channels::json::whole_units(units.unwrap_or(0.0));
+                let whole = parsing::json::whole_units(units.unwrap_or(0.0));
                 whole.map(|units| units.max(0)).ok_or_else(|| "its quantity is out of range".into())
             }
             (Value::String(_), _) => Err(OF_PARENT.into()),
@@ -353,7 +353,7 @@ impl Product {
         if let Some(error) = &self.error {
             return error.became();
         }
-        match (&self.manage_stock, self.stock_quantity.and_then(channels::json::whole_units)) {
+        match (&self.manage_stock, self.stock_quantity.and_then(parsing::json::whole_units)) {
             (Value::Bool(true), Some(shown)) if row.is_relative => {
                 if is_added(shown) {
                     row.resulted_in(shown)

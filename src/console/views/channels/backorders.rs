@@ -8,9 +8,9 @@ use crate::filters;
 use crate::reply::{self, Done, Outcome};
 use crate::visit::Visit;
 use client::calls;
-use model::OpenEnum;
-use model::catalogue::{BackorderAnswer, BackorderIntent, CatalogueListing, CatalogueQuery};
-use model::page::ListPage;
+use schema::OpenEnum;
+use schema::catalogue::{BackorderAnswer, BackorderIntent, CatalogueListing, CatalogueQuery};
+use schema::page::ListPage;
 
 #[derive(Template)]
 #[template(path = "channels/backorders.html")]

@@ -7,7 +7,7 @@ use crate::filters;
 use crate::reply::{self, Outcome};
 use crate::visit::Visit;
 use client::calls;
-use model::checkout::{CheckoutDetails, CheckoutPairing, ProtectionStatus};
+use schema::checkout::{CheckoutDetails, CheckoutPairing, ProtectionStatus};
 
 #[derive(Template)]
 #[template(path = "channels/checkout.html")]
@@ -28,7 +28,7 @@ impl PairingPart {
     /// Returns true if no other machine can reach the code's addresses.
     fn is_local(&self) -> bool {
         let mut uris = self.pairing.urls.iter().filter_map(|url| url.parse::<hyper::Uri>().ok());
-        uris.all(|uri| uri.host().is_some_and(base::http::is_loopback))
+        uris.all(|uri| uri.host().is_some_and(runtime::http::is_loopback))
     }
 }
 

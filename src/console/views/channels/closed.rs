@@ -4,11 +4,11 @@ use super::can_close;
 use crate::reply::Rejection;
 use crate::visit::Visit;
 use client::calls;
-use model::attention::AttentionList;
-use model::catalogue::CatalogueQuery;
-use model::channels::ChannelDetails;
-use model::conditions::Code;
-use model::page::Paging;
+use schema::attention::AttentionList;
+use schema::catalogue::CatalogueQuery;
+use schema::channels::ChannelDetails;
+use schema::conditions::Code;
+use schema::page::Paging;
 
 /// Listings that are named for each cause.
 const NAMES_MAX: usize = 3;

@@ -13,12 +13,12 @@ use crate::visit::Visit;
 use client::calls;
 use connectors::ChannelKind;
 use connectors::kind::CheckoutSupport;
-use model::OpenEnum;
-use model::connect::{
+use schema::OpenEnum;
+use schema::connect::{
     ChallengeDetails, ConnectRequest, ConnectStage, ConnectionDetails, ConsentPage, KindDetails,
     KindKey, OpeningChoice, OpeningDetails, OpeningSource, PastedConsent,
 };
-use model::errors::{worded, worded_each};
+use schema::errors::{worded, worded_each};
 
 /// Differences between the shop and the stock that are shown.
 const DIFFERENCES: usize = 100;
@@ -96,7 +96,7 @@ impl CredentialsPage {
             .into_iter()
             .chain(own)
             .filter_map(|(key, hint)| {
-                Some(OptionalField { key, label: model::labels::label(key)?, hint })
+                Some(OptionalField { key, label: schema::labels::label(key)?, hint })
             })
             .collect()
     }

@@ -7,10 +7,10 @@ use crate::filters::{self, address, counted};
 use crate::reply::{self, Done, Outcome};
 use crate::visit::Visit;
 use client::calls;
-use model::channels::ChannelDetails;
-use model::manage::{ChannelRemoval, RemovalProgress};
-use model::orders::OrderSummary;
-use model::page::{ListPage, Paging};
+use schema::channels::ChannelDetails;
+use schema::manage::{ChannelRemoval, RemovalProgress};
+use schema::orders::OrderSummary;
+use schema::page::{ListPage, Paging};
 
 const ORDERS_MAX: usize = 20;
 

@@ -8,9 +8,9 @@ use crate::reply::{self, Done, Outcome, Rejection};
 use crate::views::stock::locations;
 use crate::visit::Visit;
 use client::calls;
-use model::channels::{ChannelDetails, DriftDetails, DriftFilter};
-use model::manage::ChannelEdit;
-use model::page::{ListPage, PAGE_MAX, Paging};
+use schema::channels::{ChannelDetails, DriftDetails, DriftFilter};
+use schema::manage::ChannelEdit;
+use schema::page::{ListPage, PAGE_MAX, Paging};
 
 #[derive(Template)]
 #[template(path = "channels/edits.html")]

@@ -9,10 +9,10 @@ use crate::reply::{self, Done, Outcome, Rejection};
 use crate::views::changes;
 use crate::visit::Visit;
 use client::calls;
-use model::catalogue::{CatalogueListing, CatalogueQuery, Link, LinkStatus, Links, Unlinks};
-use model::channels::ChannelDetails;
-use model::page::{ListPage, Paging};
-use model::problem::RequestOption;
+use schema::catalogue::{CatalogueListing, CatalogueQuery, Link, LinkStatus, Links, Unlinks};
+use schema::channels::ChannelDetails;
+use schema::page::{ListPage, Paging};
+use schema::problem::RequestOption;
 
 const ROWS: usize = 50;
 

@@ -9,9 +9,9 @@ use crate::reply::{self, Done, Outcome};
 use crate::views::changes;
 use crate::visit::Visit;
 use client::calls;
-use model::changes::DryRun;
-use model::channels::ChannelDetails;
-use model::manage::{LiveChannel, LivePreview};
+use schema::changes::DryRun;
+use schema::channels::ChannelDetails;
+use schema::manage::{LiveChannel, LivePreview};
 
 #[derive(Template)]
 #[template(path = "channels/live.html")]

@@ -11,8 +11,8 @@ use crate::filters;
 use crate::reply::{self, Done, Outcome, Rejection, Reply};
 use crate::visit::Visit;
 use client::calls;
-use model::channels::{DriftDetails, DriftFilter, DriftsDecision, ErpPageQuery, StockDifference};
-use model::page::{ListPage, PAGE_MAX, Paging};
+use schema::channels::{DriftDetails, DriftFilter, DriftsDecision, ErpPageQuery, StockDifference};
+use schema::page::{ListPage, PAGE_MAX, Paging};
 
 /// The masters of the locations that a form offers.
 pub(in crate::views) struct Masters {

@@ -26,11 +26,11 @@ use crate::filters::{self, address};
 use crate::reply::{self, Done, Outcome, Rejection};
 use crate::visit::Visit;
 use client::calls;
-use model::attention::{AttentionItem, AttentionList};
-use model::channels::{ChannelDetails, PauseRequestBody, RefusedListing};
-use model::conditions::Severity;
-use model::manage::{ChannelEdit, CloseRequest, MissingChannels};
-use model::page::{PAGE_MAX, Paging};
+use schema::attention::{AttentionItem, AttentionList};
+use schema::channels::{ChannelDetails, PauseRequestBody, RefusedListing};
+use schema::conditions::Severity;
+use schema::manage::{ChannelEdit, CloseRequest, MissingChannels};
+use schema::page::{PAGE_MAX, Paging};
 use status::ShopStatus;
 
 pub(super) const ROUTES: &[Route] = routes![

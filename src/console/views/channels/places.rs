@@ -12,10 +12,10 @@ use crate::reply::{self, Done, Outcome, Rejection};
 use crate::views::files;
 use crate::visit::Visit;
 use client::calls;
-use model::channels::{ChannelDetails, ChannelPlaces, PlaceListed, PlacesQuery};
-use model::conditions::Code;
-use model::connect::{ConnectRequest, ConnectStage};
-use model::locations::{LocationChoice, LocationEdit};
+use schema::channels::{ChannelDetails, ChannelPlaces, PlaceListed, PlacesQuery};
+use schema::conditions::Code;
+use schema::connect::{ConnectRequest, ConnectStage};
+use schema::locations::{LocationChoice, LocationEdit};
 
 const NO_LOCATION: &str = "Choose one of your locations, or name a new one.";
 

@@ -3,10 +3,10 @@
 use super::gets_orders;
 use crate::filters::counted;
 use crate::views::attention::ITEMS_MAX;
-use model::attention::{AttentionGroup, AttentionItem, AttentionKind, AttentionList};
-use model::channels::ChannelDetails;
-use model::conditions::folds::CALL_FAULTS;
-use model::conditions::{Code, Severity};
+use schema::attention::{AttentionGroup, AttentionItem, AttentionKind, AttentionList};
+use schema::channels::ChannelDetails;
+use schema::conditions::folds::CALL_FAULTS;
+use schema::conditions::{Code, Severity};
 
 /// Conditions of one code that a shop's page has.
 const CONDITIONS_MAX: usize = 3;

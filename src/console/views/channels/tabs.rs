@@ -6,7 +6,7 @@ use super::{kind_name, page_of, places};
 use crate::reply::{self, Outcome, Reply};
 use crate::visit::Visit;
 use client::calls;
-use model::channels::ChannelDetails;
+use schema::channels::ChannelDetails;
 
 /// The path of each tab below `channels/`, and its label.
 const TABS: [(&str, &str); 9] = [

@@ -2,11 +2,11 @@
 
 use askama::Template;
 use client::calls;
-use model::OpenEnum;
-use model::channel_test::{
+use schema::OpenEnum;
+use schema::channel_test::{
     ChannelTest, ChannelTestRequest, ChannelTestStep, TestOutcome, TestStage,
 };
-use model::channels::ChannelDetails;
+use schema::channels::ChannelDetails;
 use serde::Deserialize;
 
 use super::page_of;

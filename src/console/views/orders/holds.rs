@@ -7,8 +7,8 @@ use crate::filters;
 use crate::reply::{self, Done, Outcome, Rejection};
 use crate::visit::Visit;
 use client::calls;
-use model::checkout::CheckoutHold;
-use model::page::{ListPage, Paging};
+use schema::checkout::CheckoutHold;
+use schema::page::{ListPage, Paging};
 
 #[derive(Template)]
 #[template(path = "orders/holds.html")]

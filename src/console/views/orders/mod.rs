@@ -11,13 +11,13 @@ use crate::filters::{self, address, isolated};
 use crate::reply::{self, Done, Outcome};
 use crate::visit::Visit;
 use client::calls;
-use model::channels::ChannelDetails;
-use model::orders::{
+use schema::channels::ChannelDetails;
+use schema::orders::{
     ClosingOutcome, OrderClosing, OrderDetails, OrderFilters, OrderSort, OrderStatus, OrderSummary,
     OrderWay, ReturnDetails, ReturnRequest,
 };
-use model::page::{ListPage, Paging};
-use model::{Named as _, OpenEnum};
+use schema::page::{ListPage, Paging};
+use schema::{Named as _, OpenEnum};
 
 pub(super) const ROUTES: &[Route] = routes![
     page "orders" => list,

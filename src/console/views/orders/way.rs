@@ -2,10 +2,10 @@
 
 use crate::filters::{self, address, counted, grouped, isolated};
 use crate::wording::{labelled, plain};
-use base::clock::parse_rfc3339;
-use model::errors::worded;
-use model::movements::MovementType;
-use model::orders::{OrderEvent, OrderStatus, OrderWay, ToldChannel, UpdateStatus};
+use runtime::clock::parse_rfc3339;
+use schema::errors::worded;
+use schema::movements::MovementType;
+use schema::orders::{OrderEvent, OrderStatus, OrderWay, ToldChannel, UpdateStatus};
 
 /// SKUs that a step names.
 const NAMED_MAX: usize = 5;

@@ -9,10 +9,10 @@ use crate::reply::{self, Done, Outcome, Rejection};
 use crate::views::stock::locations;
 use crate::visit::Visit;
 use client::calls;
-use model::changes::LocationQuery;
-use model::feeds::{FeedDefinition, FeedDetails, FeedOutcome, FeedResult, FeedStatus};
-use model::locations::{LocationChoice, LocationEdit};
-use model::page::ListPage;
+use schema::changes::LocationQuery;
+use schema::feeds::{FeedDefinition, FeedDetails, FeedOutcome, FeedResult, FeedStatus};
+use schema::locations::{LocationChoice, LocationEdit};
+use schema::page::ListPage;
 
 #[derive(Template)]
 #[template(path = "settings/feeds.html")]

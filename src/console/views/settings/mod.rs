@@ -14,7 +14,7 @@ use crate::reply::{self, Done, Outcome, Rejection};
 use crate::visit::{Visit, header};
 use client::{ApiCall, calls};
 use config::stored::{SECRET_KEYS, SettingName, SettingValues};
-use model::settings::{SavedSetting, SettingDetails, SettingEdit};
+use schema::settings::{SavedSetting, SettingDetails, SettingEdit};
 
 pub(super) const ROUTES: &[Route] = routes![
     page "settings" => page,

@@ -6,7 +6,7 @@ use axum::response::IntoResponse as _;
 use crate::reply::{Done, Outcome, Reply};
 use crate::visit::Visit;
 use client::calls;
-use model::cluster::KeyExportQuery;
+use schema::cluster::KeyExportQuery;
 
 pub(super) async fn download(visit: &Visit) -> Outcome {
     let call = calls::export_key().query(&KeyExportQuery { keep_reminder: true });

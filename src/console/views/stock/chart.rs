@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use crate::filters::grouped;
-use model::stock::StockDay;
+use schema::stock::StockDay;
 
 /// The width of a day.
 pub(super) const DAY: usize = 10;

@@ -6,7 +6,7 @@ use crate::filters::counted;
 use crate::reply::{Done, Outcome, Rejection};
 use crate::visit::Visit;
 use client::calls;
-use model::mapping::SkuDefinition;
+use schema::mapping::SkuDefinition;
 
 pub(super) async fn set(visit: &Visit) -> Outcome {
     let (skus, is_resumed) = (visit.values("sku"), visit.has("resume"));

@@ -11,12 +11,12 @@ use crate::filters::{address, counted, grouped, isolated, sentence};
 use crate::reply::{Done, Outcome, Rejection};
 use crate::visit::{Visit, whole};
 use client::calls;
-use model::errors::worded;
-use model::mapping::{Component, MergeRequest, RenameRequest, SkuDefinition};
-use model::movements::{
+use schema::errors::worded;
+use schema::mapping::{Component, MergeRequest, RenameRequest, SkuDefinition};
+use schema::movements::{
     MovementInput, MovementResults, MovementStatus, MovementType, MovementsRequest,
 };
-use model::stock::{Consistency, StockDetails, StockQuery};
+use schema::stock::{Consistency, StockDetails, StockQuery};
 
 /// How often a count is sent while sales come between its reading and its booking.
 const COUNT_TRIES: u32 = 3;

@@ -8,8 +8,8 @@ use crate::reply::{self, Done, Outcome, Rejection};
 use crate::views::channels;
 use crate::visit::Visit;
 use client::calls;
-use model::OpenEnum;
-use model::locations::{
+use schema::OpenEnum;
+use schema::locations::{
     LocationChoice, LocationDetails, LocationEdit, LocationRole, LocationType, LocationsQuery,
 };
 

@@ -25,10 +25,10 @@ use crate::filters::{self, address};
 use crate::reply::{self, Outcome, Rejection};
 use crate::visit::Visit;
 use client::calls;
-use model::export::ExportFilters;
-use model::page::{ListPage, PAGE_MAX};
-use model::report::StockTotals;
-use model::stock::{SkuFilters, StockDetails};
+use schema::export::ExportFilters;
+use schema::page::{ListPage, PAGE_MAX};
+use schema::report::StockTotals;
+use schema::stock::{SkuFilters, StockDetails};
 
 pub(super) const ROUTES: &[Route] = routes![
     page "stock" => list,

@@ -6,12 +6,12 @@ use crate::filters::sentence;
 use crate::reply::Rejection;
 use crate::visit::{Visit, whole};
 use client::calls;
-use model::errors::worded;
-use model::movements::{
+use schema::errors::worded;
+use schema::movements::{
     MovementInput, MovementResults, MovementType, MovementsQuery, MovementsRequest,
 };
-use model::problem::RequestOption;
-use model::stock::StockDetails;
+use schema::problem::RequestOption;
+use schema::stock::StockDetails;
 
 /// The text of a field for the units on hand.
 #[derive(Clone, Copy)]

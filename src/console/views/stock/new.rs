@@ -10,7 +10,7 @@ use crate::reply::{self, Done, Outcome, Rejection};
 use crate::views::files;
 use crate::visit::{Visit, whole};
 use client::calls;
-use model::mapping::SkuDefinition;
+use schema::mapping::SkuDefinition;
 use types::limits::QUANTITY_MAX;
 
 #[derive(Template)]

@@ -12,9 +12,9 @@ use crate::views::changes::undoable;
 use crate::views::channels;
 use crate::visit::Visit;
 use client::calls;
-use model::channels::{DriftDetails, DriftFilter, DriftsDecision, PushRequest};
-use model::page::{ListPage, Paging};
-use model::stock::{SkuFilters, StockCondition, StockDetails};
+use schema::channels::{DriftDetails, DriftFilter, DriftsDecision, PushRequest};
+use schema::page::{ListPage, Paging};
+use schema::stock::{SkuFilters, StockCondition, StockDetails};
 
 /// The reasons why an answer leaves out selected rows.
 const SKIPPED: &str = "have changed, were already answered, or each needs an answer of its own";

@@ -7,7 +7,7 @@ use crate::filters;
 use crate::reply::{self, Outcome};
 use crate::visit::Visit;
 use client::calls;
-use model::stock::{SkuFilters, StockDetails};
+use schema::stock::{SkuFilters, StockDetails};
 
 const SUGGESTIONS_MAX: usize = 8;
 

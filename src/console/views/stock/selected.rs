@@ -11,9 +11,9 @@ use crate::reply::{self, Done, Outcome, Rejection};
 use crate::views::files;
 use crate::visit::{Visit, whole};
 use client::calls;
-use model::mapping::SkuDefinition;
-use model::movements::{MovementInput, MovementType};
-use model::stock::StockDetails;
+use schema::mapping::SkuDefinition;
+use schema::movements::{MovementInput, MovementType};
+use schema::stock::StockDetails;
 
 #[derive(Default, Deserialize)]
 #[serde(default)]

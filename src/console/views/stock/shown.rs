@@ -1,9 +1,9 @@
 //! The quantity that a shop shows, and why, in a sentence. The numbers are the steps of the API's explanation.
 
 use crate::filters::{grouped, isolated};
-use model::channels::ChannelDetails;
-use model::explain::Explained;
-use model::stock::StockDetails;
+use schema::channels::ChannelDetails;
+use schema::explain::Explained;
+use schema::stock::StockDetails;
 
 /// One listing on the page of a SKU.
 pub(super) struct Shown {

@@ -11,12 +11,12 @@ use crate::views::changes::{self, ChangeLink};
 use crate::views::channels;
 use crate::visit::Visit;
 use client::calls;
-use model::explain::ExplainQuery;
-use model::mapping::SkuDefinition;
-use model::movements::{MovementDetails, MovementType};
-use model::off_sale::OffSaleUnits;
-use model::page::{ListPage, Paging};
-use model::stock::{BlockedReason, DaysQuery, StockDetails};
+use schema::explain::ExplainQuery;
+use schema::mapping::SkuDefinition;
+use schema::movements::{MovementDetails, MovementType};
+use schema::off_sale::OffSaleUnits;
+use schema::page::{ListPage, Paging};
+use schema::stock::{BlockedReason, DaysQuery, StockDetails};
 
 const MOVEMENTS: usize = 25;
 /// Listings that are explained, and locations that are shown.

@@ -1,6 +1,6 @@
 //! The groups of variants in the list. SKUs have no parent, so a group follows from their names.
 
-use model::stock::StockDetails;
+use schema::stock::StockDetails;
 
 /// A SKU, the group that begins with it, and its name within its group.
 pub(super) type Row<'a> = (&'a StockDetails, Option<VariantGroup<'a>>, Option<&'a str>);

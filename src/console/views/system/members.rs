@@ -7,9 +7,9 @@ use crate::filters;
 use crate::reply::{self, Done, Outcome};
 use crate::visit::Visit;
 use client::calls;
-use model::cluster::{AddressChange, ClusterStatus};
-use model::joining::InvitationList;
-use model::rotation::RotationStatus;
+use schema::cluster::{AddressChange, ClusterStatus};
+use schema::joining::InvitationList;
+use schema::rotation::RotationStatus;
 
 #[derive(Template)]
 #[template(path = "system/members.html")]

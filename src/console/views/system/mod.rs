@@ -9,14 +9,14 @@ use super::Route;
 use crate::filters::{self, grouped, isolated};
 use crate::reply::{self, Done, Outcome};
 use crate::visit::Visit;
-use base::clock::{now_ms, parse_rfc3339, rfc3339};
 use client::calls;
-use model::attention::AttentionItem;
-use model::channels::{BreakerStatus, ChannelDetails};
-use model::cluster::{BackupQuery, BackupStatus, ClusterStatus, NodeHealth, NodeRole};
-use model::joining::NewInvitation;
-use model::page::{ListPage, Paging};
-use model::queue::TopicDetails;
+use runtime::clock::{now_ms, parse_rfc3339, rfc3339};
+use schema::attention::AttentionItem;
+use schema::channels::{BreakerStatus, ChannelDetails};
+use schema::cluster::{BackupQuery, BackupStatus, ClusterStatus, NodeHealth, NodeRole};
+use schema::joining::NewInvitation;
+use schema::page::{ListPage, Paging};
+use schema::queue::TopicDetails;
 
 pub(super) const ROUTES: &[Route] = routes![
     page "system" => overview,

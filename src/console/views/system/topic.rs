@@ -8,8 +8,8 @@ use crate::filters::{self, address, counted, isolated};
 use crate::reply::{self, Done, Outcome, Rejection};
 use crate::visit::Visit;
 use client::{ApiCall, calls};
-use model::page::{ListPage, Paging};
-use model::queue::{
+use schema::page::{ListPage, Paging};
+use schema::queue::{
     Concerned, DELIVERIES_TOPIC, DeadDelivery, DeadLetterDetails, DeadLetterFilters,
     DeadLetterOrder, KeptMessage, MessageFilters, Redrive, TopicDetails,
 };

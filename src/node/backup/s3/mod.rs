@@ -22,12 +22,12 @@ use percent_encoding::percent_decode_str;
 
 use super::BackupName;
 use crate::sigv4::{self, Signer};
-use base::{Backoff, clock};
 use config::S3;
 use connectors::api::{ApiCall, ApiError, ChannelApi, HttpResponse, NoResponse, quoted};
 use credentials::CredentialSource;
+use runtime::{Backoff, clock};
 
-use base::text::url_encoded;
+use runtime::text::url_encoded;
 
 /// Bytes of one request. S3 accepts 10,000 parts, and each except the last has at least 5 MiB.
 const PART_BYTES: u64 = 16 << 20;

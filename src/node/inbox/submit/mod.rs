@@ -21,7 +21,7 @@ use crate::planted::{self, Bug};
 use crate::replica::cluster_view::ClusterView;
 use window::{ProposalWindow, Proposed};
 
-use base::Backoff;
+use runtime::Backoff;
 
 /// Timeout of one proposal, after which it is made again.
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(10);

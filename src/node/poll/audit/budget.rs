@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use base::Backoff;
 use connectors::api::ApiError;
 use connectors::api::gate::{Gate, through};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use runtime::Backoff;
 use state::Millis;
 use state::audit::AuditGap;
 use state::limits::DAY_MS;

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use channels::catalogue::LookupResult;
+use parsing::catalogue::LookupResult;
 use state::allocation::Exposures;
 use state::audit::{Defect, FindingSubject, Findings, TargetRange, Uncontrolled};
 use state::limits::AUDIT_BATCH_MAX;

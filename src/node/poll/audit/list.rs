@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use channels::catalogue::{CataloguePage, LookupResult};
 use connectors::api::ApiError;
 use connectors::api::budget::Priority;
 use connectors::api::gate::{Gate, through};
 use parking_lot::Mutex;
+use parsing::catalogue::{CataloguePage, LookupResult};
 use state::allocation::Exposures;
 use state::audit::{
     AuditEvent, AuditGap, AuditStep, Defect, Finding, FindingSubject, TargetRange, Uncontrolled,

@@ -4,9 +4,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use channels::poll::PolledRecord;
-use channels::{ParseResult, Parsed};
 use connectors::api::ApiError;
+use parsing::poll::PolledRecord;
+use parsing::{ParseResult, Parsed};
 use state::audit::{AuditGap, AuditStep, Finding, FindingSubject};
 use state::command::Fact;
 use state::limits::{DAY_MS, FINDINGS_MAX, HOUR_MS, MINUTE_MS, ORDER_KEEP_MS};

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use channels::catalogue::LookupResult;
 use connectors::api::ApiError;
 use connectors::lagging::LAG;
 use connectors::outcome::{ListingReading, NOT_KNOWN};
 use connectors::{OfferAddress, PushError, QuantityApi};
+use parsing::catalogue::LookupResult;
 use state::Id;
 use state::allocation::Exposures;
 use state::audit::{AuditGap, AuditStep, Defect, Finding, FindingSubject, Obstacle, TargetRange};

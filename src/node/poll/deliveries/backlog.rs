@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use base::Backoff;
+use runtime::Backoff;
 use state::order::OrderId;
 use tokio::time::Instant;
 

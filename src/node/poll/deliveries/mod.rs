@@ -12,9 +12,9 @@ mod backlog;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use channels::ParseResult;
 use connectors::erp::{Delivered, DeliveryPlan, Erp};
 use futures::future::try_join_all;
+use parsing::ParseResult;
 use state::command::Fact;
 use state::erp::{DatabaseEvent, DatabaseStage, DeliveryReport, ErpFact, OrderDelivery};
 use state::order::{Order, OrderId, OrderSet};

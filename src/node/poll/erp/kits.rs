@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use channels::kits::{Kit, Product};
+use parsing::kits::{Kit, Product};
 use state::command::SkuSettings;
 use state::stock::kits::Parts;
 use state::{Amount, Command, Data, Reply};
@@ -33,7 +33,7 @@ fn change_of(data: &Data, channel: &str, kit: &Kit) -> Option<(String, Result<Pa
             let part_sku =
                 sku_of(&part).ok_or(format!("its component {name:?} is not one of your SKUs"))?;
             *sums.entry(part_sku).or_default() +=
-                channels::json::amount(units).unwrap_or(Amount::MAX);
+                parsing::json::amount(units).unwrap_or(Amount::MAX);
         }
         Ok(sums.into_iter().collect::<Parts>())
     });

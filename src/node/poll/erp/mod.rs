@@ -23,10 +23,10 @@ mod window;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use channels::poll::PolledRecord;
 use connectors::api::ApiError;
 use connectors::erp::{ChangedRecord, Erp, ProbedList, StockSelection};
 use futures::future::try_join_all;
+use parsing::poll::PolledRecord;
 use state::Millis;
 use state::channel::connections::Stage;
 use state::command::Fact;

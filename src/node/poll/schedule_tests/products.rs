@@ -1,6 +1,6 @@
 //! When a node learns of products without a webhook, and at what cost.
 
-use channels::listings::{alone, with_id};
+use parsing::listings::{alone, with_id};
 use state::links::catalogue::{CatalogueItem, CatalogueRequest, Presence, Product};
 
 use super::*;

@@ -1,6 +1,6 @@
 //! Which quantities of products have their listing read.
 
-use channels::listings::{alone, with_id};
+use parsing::listings::{alone, with_id};
 use state::links::catalogue::{CatalogueFact, CatalogueItem, CatalogueRequest, Product};
 
 use super::*;

@@ -7,7 +7,7 @@ use state::limits::MESSAGE_BYTES_MAX;
 use state::order::{LineImage, Removal, RemovalLine};
 
 use super::{DraftMessage, MessageContent, SkuLookup};
-use base::clock::rfc3339;
+use runtime::clock::rfc3339;
 
 /// Room for the body of an order of one line.
 const TYPICAL_BYTES: usize = 384;
@@ -227,13 +227,13 @@ fn removed<'a>(line: &'a RemovalLine, channel_links: &Links<'_>) -> Line<'a> {
 
 /// A body as JSON if it is JSON, else as text.
 fn parsed(raw: &[u8]) -> Value {
-    channels::json::read(raw).unwrap_or_else(|_| String::from_utf8_lossy(raw).into())
+    parsing::json::read(raw).unwrap_or_else(|_| String::from_utf8_lossy(raw).into())
 }
 
 /// Returns true if the body shows that an order without units is still open: at `WooCommerce` it may wait for its
 /// payment, and Odoo may ship it from another location than the ledger's.
 pub(super) fn is_alive(raw: &[u8]) -> bool {
-    let order: Value = channels::json::read(raw).unwrap_or_default();
+    let order: Value = parsing::json::read(raw).unwrap_or_default();
     let text = |at| order.pointer(at).and_then(Value::as_str);
     matches!(text("/status"), Some("pending" | "checkout-draft" | "auto-draft"))
         || text("/order/state").is_some_and(|state| state != "cancel")

@@ -2,9 +2,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use channels::signature::{Scheme, SignedRequest, verify};
-use channels::{ParseResult, Parsed};
 use hyper::{HeaderMap, Method};
+use parsing::signature::{Scheme, SignedRequest, verify};
+use parsing::{ParseResult, Parsed};
 use serde_json::Value;
 use state::order::OrderLine;
 
@@ -54,10 +54,10 @@ fn parsed(kind: &str, topic: &str, raw: &[u8]) -> Parsed {
     let (method, headers) = (&Method::POST, &headers);
     let request = SignedRequest { method, target: "/", headers, body: raw, now_ms: NOW };
     match verify(&scheme, &request, None).unwrap() {
-        channels::signature::SignatureVerdict::Genuine(body) => {
+        parsing::signature::SignatureVerdict::Genuine(body) => {
             connectors::parse(&channel, headers, body)
         }
-        channels::signature::SignatureVerdict::Ping => panic!("a ping"),
+        parsing::signature::SignatureVerdict::Ping => panic!("a ping"),
     }
 }
 
@@ -137,7 +137,7 @@ fn each_channels_deliveries_go_where_they_belong() {
 #[test]
 fn only_a_cancelled_sale_of_odoo_is_told_as_one() {
     let told = |state: &str| {
-        let order = channels::poll::PolledRecord::order(
+        let order = parsing::poll::PolledRecord::order(
             &serde_json::json!({ "order": { "id": 57, "state": state }, "lines": [], "moves": [] }),
             Ok(ParseResult::Facts(vec![Fact::Image {
                 order: "57".into(),
@@ -169,7 +169,7 @@ fn a_body_says_what_the_manual_says() {
     assert_eq!(body["type"], "orders.created");
     assert_eq!((&body["channel"], &body["topic"]), (&"c".into(), &"orders/create".into()));
     assert!(body["delivery"].as_str().unwrap().starts_with("c:"), "{body}");
-    assert_eq!(body["received_at"], base::clock::rfc3339(NOW));
+    assert_eq!(body["received_at"], runtime::clock::rfc3339(NOW));
     let line = &body["lines"][0];
     assert!(line["id"].is_string() && line["quantity"].as_i64() > Some(0), "{line}");
     assert!(body.get("payload").is_none(), "{body}");
@@ -326,7 +326,7 @@ fn a_kept_body_is_read_as_it_is_understood_now() {
         ("amazon", "", "ORDER_CHANGE.json"),
     ] {
         let raw = sample(&format!("{kind}/{path}"));
-        let channels::ParseResult::Facts(facts) = parsed(kind, topic, &raw).understood else {
+        let parsing::ParseResult::Facts(facts) = parsed(kind, topic, &raw).understood else {
             panic!("{kind}")
         };
         assert_eq!(connectors::reparse(&configured(kind), topic, &raw), Some(facts), "{kind}");

@@ -16,7 +16,7 @@ use crate::replica::Frozen;
 use crate::replica::cluster_view::{ClusterMember, ClusterView as _};
 use crate::replica::digest;
 use crate::replica::history::{self, Hash, History};
-use base::clock;
+use runtime::clock;
 
 /// A checkpoint older than this was met in a replay of the log, and nobody waits for its report.
 const OLD: u64 = 10 * 60 * 1000;

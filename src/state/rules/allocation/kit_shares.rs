@@ -20,7 +20,7 @@ use crate::limits::KITS_OF_SKU_MAX;
 use crate::machine::{Engine, Work};
 use crate::{Amount, Data};
 
-pub(crate) use stored::stock::kits::KitUnits;
+pub(crate) use records::stock::kits::KitUnits;
 
 /// The listings of one SKU at one location.
 #[derive(Clone, Copy, Default)]

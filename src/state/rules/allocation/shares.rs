@@ -27,7 +27,7 @@ use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
 use crate::{Id, Reply, limits};
 
-pub use stored::allocation::SkuWalk;
+pub use records::allocation::SkuWalk;
 
 /// The whole for weights that have bounds: they are billionths.
 const SCALE: i128 = 1_000_000_000;

@@ -12,7 +12,7 @@ use crate::listing::ListingId;
 use crate::machine::{Engine, Work};
 use crate::{Millis, NodeId, Reply, limits};
 
-pub use stored::allocation::{Lag, Measured, SalesVelocity};
+pub use records::allocation::{Lag, Measured, SalesVelocity};
 
 impl Engine {
     /// Stores measurements of listings. Ignores those that are outdated, or that cannot be true by this state.

@@ -20,10 +20,10 @@ use crate::limits::{AUDIT_BATCH_MAX, FINDINGS_MAX};
 use crate::listing::ListingId;
 use crate::machine::{Engine, Work};
 pub use listings::TargetRange;
-pub use stored::audit::finding::{
+pub use records::audit::finding::{
     Defect, Deviation, Finding, FindingSubject, Obstacle, Uncontrolled,
 };
-pub use stored::audit::{
+pub use records::audit::{
     Audit, AuditEvent, AuditGap, AuditProgress, AuditReport, AuditStep, Audits, Findings,
     MasterReading,
 };

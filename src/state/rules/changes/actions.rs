@@ -8,8 +8,8 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use stored::changes::actions::{ActionName, ActionRequest, Permanence, TakenReturn};
-use stored::changes::settings::{ChangedSetting, Setting};
+use records::changes::actions::{ActionName, ActionRequest, Permanence, TakenReturn};
+use records::changes::settings::{ChangedSetting, Setting};
 
 use super::undo::{Moved, UndoRow};
 use super::{Change, ChangeHeader, ChangeKind, later_than};

@@ -21,7 +21,7 @@ use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
 
-pub use stored::changes::undo::{CountedLevel, later_than};
+pub use records::changes::undo::{CountedLevel, later_than};
 
 /// The reasons of the adjustment to a count, of its undo, and of the one that takes an earlier movement back.
 const COUNTED: &str = "import";

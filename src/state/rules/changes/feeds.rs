@@ -16,7 +16,7 @@ use crate::notices::NoticeEvent;
 use crate::sync::owners::shortened;
 use crate::{Millis, Reply};
 
-pub use stored::changes::feeds::{
+pub use records::changes::feeds::{
     FeedAttempts, FeedEvent, FeedSettings, FeedSource, HeldFile, HeldLevels, StockFeed,
 };
 

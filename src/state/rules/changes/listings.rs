@@ -16,10 +16,10 @@ use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 use crate::{Id, MovementOutcome, Reply};
 
-pub(super) use stored::changes::listings::Mapped;
-pub use stored::changes::listings::SkuListings;
+pub(super) use records::changes::listings::Mapped;
+pub use records::changes::listings::SkuListings;
 
-use stored::changes::listings::SkuListing;
+use records::changes::listings::SkuListing;
 
 impl Data {
     /// The reason why a row cannot be undone, if its listings were changed again.

@@ -13,7 +13,7 @@ use crate::channel::Definition;
 use crate::machine::{Engine, Work};
 use crate::{MovementOutcome, Packed, Reply};
 
-pub use stored::changes::live::{PreviousQuantity, QuantityMeaning};
+pub use records::changes::live::{PreviousQuantity, QuantityMeaning};
 
 impl Engine {
     /// Carries out [`ChangeRows::Quantities`] or [`ChangeRows::Live`].

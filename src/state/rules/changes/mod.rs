@@ -55,9 +55,9 @@ pub use receipts::{Arrival, PurchaseTerms, Receipt, ReceiptLine, ReceivedLine};
 pub use skus::SkuRow;
 use undo::UndoRow;
 
-pub use stored::changes::actions::{ActionName, ActionRequest, Permanence};
-pub use stored::changes::settings::{ChannelSetting, Setting};
-pub use stored::changes::{
+pub use records::changes::actions::{ActionName, ActionRequest, Permanence};
+pub use records::changes::settings::{ChannelSetting, Setting};
+pub use records::changes::{
     Change, ChangeHeader, ChangeKind, ChangeRows, ChangeStep, Changes, RetainedRows, Undo,
 };
 

@@ -18,10 +18,10 @@ use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
 
-pub(super) use stored::changes::receipts::SingleReceipts;
-pub use stored::changes::receipts::{Arrival, PurchaseTerms, Receipt, ReceiptLine, ReceivedLine};
+pub(super) use records::changes::receipts::SingleReceipts;
+pub use records::changes::receipts::{Arrival, PurchaseTerms, Receipt, ReceiptLine, ReceivedLine};
 
-use stored::changes::receipts::{ArrivedBatch, IN_ERP, single_key};
+use records::changes::receipts::{ArrivedBatch, IN_ERP, single_key};
 
 impl Data {
     /// The goods of a reference. Its lines have the single receipts too.

@@ -8,7 +8,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use stored::changes::settings::{ChangedSetting, ChannelSetting, Setting};
+use records::changes::settings::{ChangedSetting, ChannelSetting, Setting};
 
 use crate::channel::Definition;
 use crate::command::SkuSettings;

@@ -13,10 +13,10 @@ use crate::machine::{Engine, Work};
 use crate::skus::SkuEdit;
 use crate::{Data, MovementOutcome, Reply};
 
-pub(super) use stored::changes::skus::Edited;
-pub use stored::changes::skus::SkuRow;
+pub(super) use records::changes::skus::Edited;
+pub use records::changes::skus::SkuRow;
 
-use stored::changes::skus::{SkuNumbers, SkuSnapshot};
+use records::changes::skus::{SkuNumbers, SkuSnapshot};
 
 fn numbers_of(data: &Data, sku: &str) -> SkuNumbers {
     let margins = data.stock.get(sku).map(|stock| stock.margins.get()).unwrap_or_default();

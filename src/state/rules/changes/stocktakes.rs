@@ -16,7 +16,7 @@ use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 use crate::{Id, Millis, Reply};
 
-pub use stored::changes::stocktakes::{
+pub use records::changes::stocktakes::{
     IfCounted, ShelfCount, Stocktake, StocktakeApproval, StocktakeCount, StocktakeRequest,
     StocktakeStage,
 };

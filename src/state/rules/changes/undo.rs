@@ -10,7 +10,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use stored::changes::actions::TakenReturn;
+use records::changes::actions::TakenReturn;
 
 use super::counts::{COUNT_UNDONE, WAS_COUNTED};
 use super::{ChangeKind, Receipt, Undo};
@@ -22,7 +22,7 @@ use crate::skus::SkuMerge;
 use crate::stock::booking::NewMovement;
 use crate::{Amount, Id, Key, Reply};
 
-pub(super) use stored::changes::undo::{Moved, UndoRow};
+pub(super) use records::changes::undo::{Moved, UndoRow};
 
 /// The units that open orders commit, by SKU and location. An undo does not change them, so it looks each SKU up once.
 type OrderedUnits = BTreeMap<String, BTreeMap<Id, Amount>>;

@@ -16,7 +16,7 @@ use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 use crate::{Millis, Reply};
 
-pub use stored::channel::Closure;
+pub use records::channel::Closure;
 
 impl Data {
     /// The quantity of an uncounted listing of an open channel: the one that it shows, or had before a closure.

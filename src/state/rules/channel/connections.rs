@@ -18,7 +18,7 @@ use crate::links::catalogue::{CatalogueRequest, LinkMode};
 use crate::machine::{Engine, Work};
 use crate::notices::NoticeEvent;
 
-pub use stored::channel::connections::{
+pub use records::channel::connections::{
     ChannelWatch, Connection, ConnectionEvent, Connections, Draft, NewConnection, PlaceInFile,
     Sealed, SealedSettings, Stage, SubscriptionCheck,
 };

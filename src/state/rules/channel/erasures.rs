@@ -8,10 +8,10 @@ use alloc::vec::Vec;
 use crate::limits::{ERASURE_KEEP_MS, ERASURE_SUBJECTS_MAX, ERASURES_MAX};
 use crate::{Engine, Id};
 
-pub use stored::channel::erasures::Erasures;
+pub use records::channel::erasures::Erasures;
 pub use types::fact::ErasureRequest;
 
-use stored::channel::erasures::{BodyPosition, EVERYBODY, Erasure};
+use records::channel::erasures::{BodyPosition, EVERYBODY, Erasure};
 
 impl Engine {
     /// Marks the bodies before `before` for erasure, for each *subject* (a hash that identifies a

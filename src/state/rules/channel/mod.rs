@@ -18,6 +18,6 @@ mod opening;
 mod owned;
 pub(crate) mod setup;
 
-pub use stored::channel::webhook_route;
-pub use stored::channel::{Channel, Lanes, Leaving, Owner, Paused, Places, Reading, Spent};
+pub use records::channel::webhook_route;
+pub use records::channel::{Channel, Lanes, Leaving, Owner, Paused, Places, Reading, Spent};
 pub use types::channel::{Capabilities, Definition};

@@ -28,7 +28,7 @@ use crate::notices::NoticeEvent;
 use crate::stock::booking::NewMovement;
 use crate::{Amount, Id, Millis, Reply};
 
-pub use stored::erp::comparison::DifferenceCause;
+pub use records::erp::comparison::DifferenceCause;
 
 impl Data {
     /// Returns true if a product of an ERP has the whole stock of a SKU. A kit has none, and a SKU that is mapped to

@@ -18,7 +18,7 @@ use crate::machine::data::Data;
 use crate::order::OrderId;
 use crate::{Amount, Id, Millis, Reply};
 
-pub use stored::erp::database::ErpDatabase;
+pub use records::erp::database::ErpDatabase;
 
 impl Data {
     /// When a channel was last resynchronised; 0 if never.

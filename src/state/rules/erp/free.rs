@@ -21,7 +21,7 @@ use crate::order::{Order, OrderSet};
 use crate::stock::booking::NewMovement;
 use crate::{Amount, Id, Millis};
 
-pub use stored::erp::free::BlockReason;
+pub use records::erp::free::BlockReason;
 
 impl Engine {
     /// Returns true if a row of a poll can change the ledger. A node leaves the other rows out of the log.

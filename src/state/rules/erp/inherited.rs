@@ -6,7 +6,7 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use stored::erp::master::PendingShipment;
+use records::erp::master::PendingShipment;
 
 use super::DeliveryLine;
 use super::delivery::sum;

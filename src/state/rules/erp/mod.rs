@@ -27,8 +27,8 @@ pub use comparison::DifferenceCause;
 pub use database::ErpDatabase;
 pub use free::BlockReason;
 pub use one_sided::{OneSided, OneSidedUnits};
-pub use stored::erp::ErpChannel;
-pub use stored::erp::master::Followed;
+pub use records::erp::ErpChannel;
+pub use records::erp::master::Followed;
 pub use types::erp::{
     DatabaseEvent, DatabaseStage, DeliveryLine, DeliveryReport, ErpFact, ErpImage, ErpOrder,
     ErpOrigin, LineLocation, LineRemainders, OnHand, OrderDelivery, OrderMove, RecordMark,

@@ -15,7 +15,7 @@ use crate::Amount;
 use crate::machine::Engine;
 use crate::order::{Order, OrderId, OrderLine};
 
-pub use stored::erp::one_sided::{OneSided, OneSidedUnits};
+pub use records::erp::one_sided::{OneSided, OneSidedUnits};
 
 /// The wanted and the shipped units by SKU.
 type Totals = BTreeMap<String, [Amount; 2]>;

@@ -7,7 +7,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use stored::erp::master::PendingShipment;
+use records::erp::master::PendingShipment;
 
 use crate::ledger::{Comparison, MovementKind};
 use crate::limits::DAY_MS;
@@ -150,7 +150,7 @@ impl Engine {
         for member in copies.iter().chain([order]) {
             let others = member.lines.values().flat_map(|line| &line.other_goods);
             let goods = member.lines.values().flat_map(OrderLine::takes);
-            let goods = goods.chain(others.flat_map(stored::order::goods::OtherGoods::takes));
+            let goods = goods.chain(others.flat_map(records::order::goods::OtherGoods::takes));
             let pending = member.pending_shipments.iter().map(|shipment| shipment.sku.clone());
             for sku in goods.map(|(sku, _)| sku).chain(pending) {
                 let sku = self.data.current_sku(&sku);

@@ -12,7 +12,7 @@ use crate::links::catalogue::ShopMatch;
 use crate::machine::{Engine, Work};
 use crate::order::{Order, OrderId};
 
-pub(super) use stored::order::identity::Likeness;
+pub(super) use records::order::identity::Likeness;
 
 impl Data {
     /// Returns true if no channel can report the end of an order: its own is removed, and so are those of its copies.

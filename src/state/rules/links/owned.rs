@@ -1,6 +1,6 @@
 //! The tables that `links` owns, and the changes that other areas may make to them.
 
-use stored::stock::{PastCost, Stock};
+use records::stock::{PastCost, Stock};
 
 use crate::links::catalogue::Catalogues;
 use crate::links::names::{ItemId, Names, Waiter};

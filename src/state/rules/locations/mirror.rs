@@ -20,7 +20,7 @@ use crate::machine::Work;
 use crate::stock::booking::NewMovement;
 use crate::{Data, Engine};
 
-pub use stored::locations::Mirror;
+pub use records::locations::Mirror;
 
 /// The location of a place that a channel manages.
 #[must_use]

@@ -21,7 +21,7 @@ use crate::stock::Stock;
 use crate::{Data, Engine, Reply};
 
 pub use mirror::{Mirror, mirror_location};
-pub use stored::locations::{LocationKind, LocationKinds, Manager};
+pub use records::locations::{LocationKind, LocationKinds, Manager};
 pub use types::fact::{MirrorFact, MirroredLevel};
 
 impl Data {

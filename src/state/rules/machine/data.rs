@@ -47,7 +47,7 @@ use crate::sync::drift::Drifts;
 use crate::sync::held::ChannelHold;
 use crate::{Id, Key, Millis, NodeId, Packed, PackedRef};
 
-pub use stored::deliveries::{DeadLetter, Reload};
+pub use records::deliveries::{DeadLetter, Reload};
 
 /// The replicated data: a snapshot holds all of it, and a digest covers all of it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -4,7 +4,7 @@
 use crate::machine::{Engine, Work};
 use crate::{NodeId, Reply};
 
-pub use stored::machine::identity::{ClusterIdentity, IdentityEvent, Original};
+pub use records::machine::identity::{ClusterIdentity, IdentityEvent, Original};
 
 impl Engine {
     /// Returns true while this cluster is a copy.

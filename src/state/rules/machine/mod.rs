@@ -46,9 +46,9 @@ use crate::sync::dues::{IndexEntries, ListingCounts, ListingIndexes};
 use crate::sync::explaining::DeferredEdit;
 use crate::{Effects, Id, Millis, NodeId, Reply, Stamp, limits};
 
-pub use stored::machine::versions;
+pub use records::machine::versions;
 
-pub use stored::machine::answers;
+pub use records::machine::answers;
 
 /// The replicated data with the lists derived from it.
 #[derive(Clone, Debug)]

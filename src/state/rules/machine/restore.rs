@@ -21,7 +21,7 @@ use crate::machine::identity::{ClusterIdentity, Original};
 use crate::machine::{Engine, Work};
 use crate::{Millis, NodeId, limits};
 
-pub use stored::machine::identity::Restored;
+pub use records::machine::identity::Restored;
 
 /// How a backup is restored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -11,8 +11,8 @@ use crate::machine::data::Data;
 use crate::order::{Order, OrderId};
 use crate::{Key, Millis};
 
-pub(super) use stored::machine::summaries::Subject;
-pub use stored::machine::summaries::{Summaries, Summary};
+pub(super) use records::machine::summaries::Subject;
+pub use records::machine::summaries::{Summaries, Summary};
 
 fn content_number(body: &Key) -> u16 {
     let [.., low, high] = hash_of(body).to_le_bytes();

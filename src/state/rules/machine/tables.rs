@@ -4,7 +4,7 @@ use crate::limits;
 use crate::machine::Engine;
 use crate::queue::{Group, Topic};
 
-pub use stored::machine::tables::{LimitUse, TableUse, WhenFull};
+pub use records::machine::tables::{LimitUse, TableUse, WhenFull};
 
 impl Engine {
     /// The limits besides those of the [tables](Self::tables).

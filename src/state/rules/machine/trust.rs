@@ -11,11 +11,11 @@ use crate::machine::data::Data;
 use crate::sync::owners::shortened;
 use crate::{Millis, Reply};
 
-pub use stored::machine::trust::{
+pub use records::machine::trust::{
     ClusterTrust, KeyIds, OpenInvitation, Rotation, RotationStep, TrustEvent,
 };
 
-use stored::machine::trust::remember;
+use records::machine::trust::remember;
 
 impl Data {
     fn reseal(&mut self, old: &Sealed, new: Sealed) {

@@ -20,7 +20,7 @@ use crate::order::OrderId;
 use crate::queue::request::Publish;
 use journal::{ChangeJournal, WrittenOrder};
 
-pub use stored::messages::{
+pub use records::messages::{
     LedgerChange, LedgerMessage, LevelState, LineState, MovementCause, ORDERS_TOPIC, OrderCause,
     OrderChange, OrderStage, OrderState, STOCK_TOPIC, Sequences, StockChange,
 };

@@ -23,8 +23,8 @@ use crate::queue::request::Publish;
 use crate::stock::Stock;
 use crate::{Id, Millis, Reply};
 
-pub use stored::notices::attention;
-pub use stored::notices::{Notice, NoticeEvent};
+pub use records::notices::attention;
+pub use records::notices::{Notice, NoticeEvent};
 
 /// The topic of notices. If it does not exist, notices are not published.
 pub const TOPIC: &str = "stock.notices";

@@ -15,9 +15,9 @@ use alloc::vec::Vec;
 use super::{Order, OrderId};
 use crate::Millis;
 
-pub use stored::order::dating::DatedUnits;
+pub use records::order::dating::DatedUnits;
 
-use stored::order::dating::take_last;
+use records::order::dating::take_last;
 
 /// The change that a sale owes to the units on hand of one SKU.
 #[derive(Default)]

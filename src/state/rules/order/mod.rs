@@ -13,12 +13,12 @@ pub(crate) mod sale;
 pub use dating::DatedUnits;
 pub use drawn::{DrawnMove, DrawnUnits, LineUnits};
 pub use index::{OrderIndex, OrderSet};
+pub(crate) use records::order::drawn;
+pub use records::order::ending::{CloseAs, Closing, UnfoundUnits, WriteOff};
+pub use records::order::goods::OtherGoods;
+pub use records::order::places::{LinePlaces, RecordedUnits};
+pub use records::order::{LineBefore, Order, OrderId, OrderLine, RecordedUnitsByKind};
 pub use sale::LinePart;
-pub(crate) use stored::order::drawn;
-pub use stored::order::ending::{CloseAs, Closing, UnfoundUnits, WriteOff};
-pub use stored::order::goods::OtherGoods;
-pub use stored::order::places::{LinePlaces, RecordedUnits};
-pub use stored::order::{LineBefore, Order, OrderId, OrderLine, RecordedUnitsByKind};
 pub use types::order::{
     History, LineImage, OrderStatus, OrderTraits, OriginalNumber, RemainingUnits, Removal,
     RemovalLine,

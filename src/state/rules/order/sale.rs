@@ -22,9 +22,9 @@ use crate::allocation::sums::is_sum;
 use crate::erp::LineRemainders;
 use crate::stock::kits::Parts;
 
-use stored::order::sale::SaleUnits;
+use records::order::sale::SaleUnits;
 
-pub use stored::order::sale::LinePart;
+pub use records::order::sale::LinePart;
 
 /// A line of one of the orders of a sale.
 #[expect(clippy::struct_excessive_bools, reason = "each is a question of its own")]

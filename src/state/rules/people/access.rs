@@ -6,7 +6,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use stored::access::{AccessRequest, CredentialId, CredentialRecord};
+use records::access::{AccessRequest, CredentialId, CredentialRecord};
 
 use super::{PeopleRequest, Person, Ticket};
 use crate::command::reply::RequestOutcome;

@@ -14,10 +14,10 @@ use crate::command::reply::{RequestOutcome, RequestRejection};
 use crate::limits::STORED_SETTINGS_MAX;
 use crate::machine::{Engine, Work};
 
-pub use stored::access::{
+pub use records::access::{
     AccessRequest, CredentialId, CredentialRecord, CredentialRecords, FileToken,
 };
-pub use stored::people::{
+pub use records::people::{
     OneTimeCode, People, PeopleRejection, PeopleRequest, Person, PersonRole, Proof, SecondFactor,
     SignIn, Ticket, login,
 };

@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use stored::stock::{Margins, PastCost};
+use records::stock::{Margins, PastCost};
 
 use crate::Packed;
 use crate::limits::PAST_COSTS_MAX;

@@ -25,7 +25,7 @@ use crate::stock::reservation::{Reservation, ReservedLine};
 use crate::sync::dues::IndexEntries;
 use crate::{Amount, Data, Id};
 
-pub use stored::skus::SkuMerge;
+pub use records::skus::SkuMerge;
 
 /// The cause of the movements that carry units to another name.
 const CAUSE: &str = "sku:merge";

@@ -25,9 +25,9 @@ use crate::Data;
 use crate::machine::{Engine, Work};
 
 pub use merge::{SkuMerge, is_of_merge};
+pub use records::skus::{SkuEdit, SkuStatus};
 pub use renames::{PreviousSku, Renames};
 pub use search::{SkuOrder, SkuPosition, SkuSearch};
-pub use stored::skus::{SkuEdit, SkuStatus};
 pub use texts::{Barcodes, SkuText, SkuTexts, TextSource};
 
 impl Data {

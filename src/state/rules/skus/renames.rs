@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use crate::Data;
 
-pub use stored::skus::renames::{PreviousSku, Renames};
+pub use records::skus::renames::{PreviousSku, Renames};
 
 impl Data {
     /// The SKU that a name stands for today: itself, unless it was renamed or merged.

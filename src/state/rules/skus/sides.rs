@@ -14,7 +14,7 @@ use crate::stock::Stock;
 use crate::stock::booking::NewMovement;
 use crate::{Data, Id};
 
-pub(super) use stored::skus::sides::MergeSide;
+pub(super) use records::skus::sides::MergeSide;
 
 impl Data {
     /// The side of a merged SKU that a report concerns, or else the SKU at this log index.

@@ -8,8 +8,8 @@ use crate::links::catalogue::Description;
 use crate::machine::{Engine, Work};
 use crate::{Data, Id, Packed};
 
-pub(super) use stored::skus::texts::barcode_key;
-pub use stored::skus::texts::{Barcodes, SkuText, SkuTexts, TextSource};
+pub(super) use records::skus::texts::barcode_key;
+pub use records::skus::texts::{Barcodes, SkuText, SkuTexts, TextSource};
 
 impl Data {
     /// The SKUs that have this barcode, and are not archived. Leading zeros do not count.

@@ -24,5 +24,5 @@ pub mod returns;
 mod sold_kits;
 pub(crate) mod unfound;
 
-pub use stored::stock::kits;
-pub use stored::stock::{Margins, Stock};
+pub use records::stock::kits;
+pub use records::stock::{Margins, Stock};

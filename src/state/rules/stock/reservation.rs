@@ -21,8 +21,8 @@ use crate::stock::booking::NewMovement;
 use crate::stock::kits::Parts;
 use crate::{Amount, Millis};
 
-pub(crate) use stored::stock::reservation::part_of;
-pub use stored::stock::reservation::{Reservation, ReservationStatus};
+pub(crate) use records::stock::reservation::part_of;
+pub use records::stock::reservation::{Reservation, ReservationStatus};
 pub use types::quota::ReservedLine;
 
 /// Units needed of SKUs at locations.

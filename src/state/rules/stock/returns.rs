@@ -8,8 +8,8 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use stored::changes::actions::TakenReturn;
-use stored::changes::undo::Moved;
+use records::changes::actions::TakenReturn;
+use records::changes::undo::Moved;
 
 use crate::ledger::{Movement, MovementKind, MovementRejection};
 use crate::limits::{ORDER_KEEP_MS, ORDER_RETURNS_MAX, QUANTITY_MAX, RETURNED_ORDERS_MAX};
@@ -19,7 +19,7 @@ use crate::order::{Order, OrderId, OrderLine};
 use crate::stock::booking::NewMovement;
 use crate::{Data, Reply};
 
-pub use stored::stock::returns::{ReturnedGoods, SaleReturns};
+pub use records::stock::returns::{ReturnedGoods, SaleReturns};
 
 /// The location of damaged goods.
 const DAMAGED: &str = "damaged";

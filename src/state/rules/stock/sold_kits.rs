@@ -17,7 +17,7 @@ use crate::limits::SOLD_RECIPES_MAX;
 use crate::machine::Engine;
 use crate::order::OrderSet;
 
-pub(crate) use stored::stock::kits::SoldKits;
+pub(crate) use records::stock::kits::SoldKits;
 
 /// Returns true if a movement of this kind frees committed units.
 const fn frees(kind: MovementKind) -> bool {

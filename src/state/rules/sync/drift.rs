@@ -13,7 +13,7 @@ use crate::listing::{Listing, ListingId, ListingKey};
 use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 
-pub use stored::sync::drift::{Answered, AskReason, Drift, Drifts, Edit, ShopDecision};
+pub use records::sync::drift::{Answered, AskReason, Drift, Drifts, Edit, ShopDecision};
 
 /// A question as a person sees it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -16,7 +16,7 @@ use crate::machine::{Engine, Work};
 use crate::order::{CloseAs, LineImage, OrderId};
 use crate::{Millis, limits};
 
-pub use stored::sync::checkout::ChannelHold;
+pub use records::sync::checkout::ChannelHold;
 pub use types::order::{UnpaidLine, UnpaidOrder};
 
 impl Data {

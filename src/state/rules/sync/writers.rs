@@ -11,7 +11,7 @@ use crate::limits::{ASKED_AFTER_MS, FALLS_TOGETHER_MIN, LISTED_WITHIN_MS};
 use crate::listing::{Listing, ListingId, UNKNOWN_UNITS_MAX};
 use crate::machine::{Engine, Work};
 
-pub use stored::sync::writers::SecondWriter;
+pub use records::sync::writers::SecondWriter;
 
 impl Engine {
     /// Reports a second writer if the number of a listing keeps returning.

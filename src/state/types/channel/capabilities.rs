@@ -1,7 +1,7 @@
 //! The differences between kinds of channel that rules depend on.
 
-use primitives::Millis;
-use primitives::limits::HOUR_MS;
+use crate::Millis;
+use crate::limits::HOUR_MS;
 
 /// How a kind of channel treats stock and orders. It is derived from the kind, and not stored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

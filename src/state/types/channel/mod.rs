@@ -7,8 +7,8 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use primitives::limits::DEDUP_WINDOW_DEFAULT_MS;
-use primitives::{Millis, NodeId};
+use crate::limits::DEDUP_WINDOW_DEFAULT_MS;
+use crate::{Millis, NodeId};
 use serde::{Deserialize, Serialize};
 
 use crate::movement::Class;

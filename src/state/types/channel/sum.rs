@@ -2,7 +2,7 @@
 
 use alloc::string::String;
 
-use primitives::limits::{NAME_LEN_MAX, SUM_LOCATIONS_MAX};
+use crate::limits::{NAME_LEN_MAX, SUM_LOCATIONS_MAX};
 
 /// The first character of a site that is a sum. The id of its place follows, unless it is the channel's own.
 pub const SUM_MARK: char = '\u{1f}';

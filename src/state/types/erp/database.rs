@@ -2,7 +2,7 @@
 
 use alloc::string::String;
 
-use primitives::Millis;
+use crate::Millis;
 use serde::{Deserialize, Serialize};
 
 /// A record of an ERP. The default is none.

@@ -3,7 +3,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use primitives::Amount;
+use crate::Amount;
 use serde::{Deserialize, Serialize};
 
 /// The delivery of an order.

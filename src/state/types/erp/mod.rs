@@ -9,7 +9,7 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use primitives::Millis;
+use crate::Millis;
 use serde::{Deserialize, Serialize};
 
 use crate::order::{LineImage, OrderTraits};

@@ -4,7 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use primitives::{Amount, Millis};
+use crate::{Amount, Millis};
 use serde::{Deserialize, Serialize};
 
 use crate::order::LineImage;

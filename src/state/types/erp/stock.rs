@@ -3,8 +3,8 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use primitives::Amount;
-use primitives::limits::OPEN_MOVES_MAX;
+use crate::Amount;
+use crate::limits::OPEN_MOVES_MAX;
 use serde::{Deserialize, Serialize};
 
 /// The units that an ERP has of a product at a location of the ledger.

@@ -154,7 +154,7 @@ errors! {
     CertificateNameWrong = certificate_name_wrong(name: &str, node: u64):
         "the certificate does not carry the name {name}; `stockraft cert node --id {node}` makes one for this node";
 
-    // `base` and the standard library write these two. A test compares them.
+    // `runtime` and the standard library write these two. A test compares them.
     CaUntrusted = ca_untrusted:
         "its certificate is of an authority that is not trusted ({reason}). Name its certificate in outgoing.ca of the \
          node's config, or for a command in --ca or SSL_CERT_FILE";

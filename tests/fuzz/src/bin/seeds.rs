@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use channels::ParseResult;
 use connectors::ChannelKind;
 use fuzz::codec;
 use fuzz::sent::Sent;
+use parsing::ParseResult;
 use serde_json::{Value, json};
 use state::command::origin::{Lane, Origin};
 use state::command::{Command, Delivery, Fact, Segment};

@@ -1,7 +1,7 @@
 //! The records that an Odoo database has for an order at one moment.
 
-use channels::poll::PolledRecord;
 use connectors::odoo;
+use parsing::poll::PolledRecord;
 use serde_json::{Value, json};
 
 use super::kinds::{Webhook, bare, each, naive, variant};

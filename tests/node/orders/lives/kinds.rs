@@ -1,10 +1,10 @@
 //! The webhooks and API answers of each kind of channel for an order at one moment.
 
-use base::clock::rfc3339;
-use channels::poll::{PolledRecord, RecordsPage};
-use channels::{Parsed, Verified};
 use connectors::{amazon, ebay, generic, odoo, shopify, walmart, woocommerce};
 use hyper::HeaderMap;
+use parsing::poll::{PolledRecord, RecordsPage};
+use parsing::{Parsed, Verified};
+use runtime::clock::rfc3339;
 use serde_json::{Value, json};
 
 use super::database;

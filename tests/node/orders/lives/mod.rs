@@ -7,12 +7,12 @@ mod life;
 
 use std::collections::BTreeMap;
 
-use channels::poll::PolledRecord;
-use channels::signature::{self, Scheme, SignatureVerdict, SignedRequest};
-use channels::{Parsed, Verified};
 use hyper::{HeaderMap, Method};
 use node::inbox::delivery::{WebhookAction, deliver};
 use node::queue::route::Router;
+use parsing::poll::PolledRecord;
+use parsing::signature::{self, Scheme, SignatureVerdict, SignedRequest};
+use parsing::{Parsed, Verified};
 use proptest::prelude::*;
 use proptest::test_runner::{TestCaseError, TestRunner};
 use state::channel::Definition;

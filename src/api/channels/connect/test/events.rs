@@ -1,7 +1,7 @@
 //! Checks the order events of an adapter against the rules in `docs/channels/generic.md`.
 
-use channels::ParseResult;
-use channels::poll::PolledRecord;
+use parsing::ParseResult;
+use parsing::poll::PolledRecord;
 use state::Data;
 use state::limits::CLOCKS_APART_MS;
 use state::order::OrderId;
@@ -33,7 +33,7 @@ impl<'a> ListedOrder<'a> {
             order.conflicts_with(self.version, self.is_complete, self.lines, self.precision)
         });
         let is_overreturned = self.lines.iter().any(|line| line.returned > line.fulfilled);
-        let (cause, fix) = if self.version > base::clock::now_ms() + CLOCKS_APART_MS {
+        let (cause, fix) = if self.version > runtime::clock::now_ms() + CLOCKS_APART_MS {
             ("is dated in the future", "Check the shop's clock and time zone")
         } else if is_conflict {
             ("has changed without a new timestamp", "Give each change a later timestamp")

@@ -20,8 +20,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::State;
-use model::channel_test::{ChannelRecording, ChannelTest, ChannelTestRequest};
 use parking_lot::Mutex;
+use schema::channel_test::{ChannelRecording, ChannelTest, ChannelTestRequest};
 use state::Data;
 
 use crate::http::extract::{Json, Path};

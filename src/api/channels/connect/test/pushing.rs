@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use base::text::counted;
 use connectors::OfferAddress;
-use model::conditions::Severity;
+use runtime::text::counted;
+use schema::conditions::Severity;
 use state::channel::connections::ConnectionEvent;
 use state::listing::{Listing, TestStep};
 use state::{Command, Data};

@@ -1,13 +1,13 @@
 //! The steps of a test that change nothing. They use clients of their own, so they do not share the pusher's beliefs.
 
-use base::text::counted;
-use channels::ParseResult;
-use channels::catalogue::LookupResult;
 use connectors::api::ApiError;
 use connectors::connect::{self, Finding, Verdict};
 use connectors::kind::Role;
 use connectors::{OfferAddress, PushError};
-use model::connect::ConnectRequest;
+use parsing::ParseResult;
+use parsing::catalogue::LookupResult;
+use runtime::text::counted;
+use schema::connect::ConnectRequest;
 use state::limits::DAY_MS;
 use state::links::catalogue::Tracking;
 
@@ -65,7 +65,7 @@ impl TestRun {
                 is_adapter.then(|| events::dead_letter(self.admin.read().state().data(), name));
             return letter.flatten().unwrap_or_else(|| StepResult::skipped("it is not polled"));
         };
-        let since_ms = base::clock::now_ms().saturating_sub(ORDERS_SINCE_MS);
+        let since_ms = runtime::clock::now_ms().saturating_sub(ORDERS_SINCE_MS);
         let page = match source.changes(since_ms, None).await {
             Ok(page) => page,
             Err(error) => return self.failure(&error),

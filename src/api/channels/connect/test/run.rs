@@ -8,7 +8,7 @@ use connectors::OfferAddress;
 use connectors::api::budget::interactive;
 use connectors::api::meter::measured;
 use connectors::api::recording::Exchange;
-use model::channel_test::{
+use schema::channel_test::{
     ChannelRecording, ChannelTest, ChannelTestStep, RecordedListing, TestOutcome, TestStage,
 };
 use state::listing::sku_of;
@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use super::KeptTest;
 use crate::AdminApi;
-use model::errors::decode;
+use schema::errors::decode;
 
 /// The longest time for a step. Those that wait have shorter limits of their own.
 const STEP_TIMEOUT: Duration = Duration::from_secs(180);
@@ -71,7 +71,7 @@ impl TestRun {
         ChannelTest {
             channel: self.channel.name.clone(),
             sku: self.place.as_ref().map(|place| sku_of(&place.sku).into()),
-            began: base::clock::rfc3339(base::clock::now_ms()),
+            began: runtime::clock::rfc3339(runtime::clock::now_ms()),
             is_running: true,
             has_passed: false,
             steps: Vec::new(),

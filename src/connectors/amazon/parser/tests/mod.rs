@@ -1,6 +1,6 @@
 //! Promise: notifications of Amazon are understood in every envelope, and mean the same as API answers.
 
-use channels::{ParseResult, Parsed};
+use parsing::{ParseResult, Parsed};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use types::fact::Fact;

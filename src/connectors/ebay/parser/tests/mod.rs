@@ -1,6 +1,6 @@
 //! Promise: eBay's notifications are understood, and details that they lack are requested from its API.
 
-use channels::{ParseResult, Parsed};
+use parsing::{ParseResult, Parsed};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use types::fact::Fact;

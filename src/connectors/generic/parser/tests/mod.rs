@@ -1,7 +1,7 @@
 //! Promise: each type of the generic format gives the right fact, and nothing else gives one.
 
-use channels::signature::{Scheme, SignatureVerdict};
-use channels::{ParseResult, Parsed};
+use parsing::signature::{Scheme, SignatureVerdict};
+use parsing::{ParseResult, Parsed};
 use serde_json::{Value, json};
 use types::fact::Fact;
 use types::movement::{MovementKind, StockMove};

@@ -1,8 +1,8 @@
 //! Promise: a poll says which units are free, and leaves out those that the ledger commits with their orders.
 
-use channels::ParseResult;
-use channels::kits::{Kit, Product};
-use channels::poll::RecordsPage;
+use parsing::ParseResult;
+use parsing::kits::{Kit, Product};
+use parsing::poll::RecordsPage;
 use serde_json::{Value, json};
 use types::erp::{ErpFact, FreeStock, OpenMove};
 use types::fact::Fact;

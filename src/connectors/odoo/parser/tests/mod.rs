@@ -6,8 +6,8 @@ mod free;
 mod sold;
 mod versions;
 
-use channels::signature::{Scheme, SignatureVerdict};
-use channels::{ParseResult, Parsed};
+use parsing::signature::{Scheme, SignatureVerdict};
+use parsing::{ParseResult, Parsed};
 use serde_json::{Value, json};
 use types::erp::ErpFact;
 use types::fact::Fact;

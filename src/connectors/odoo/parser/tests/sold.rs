@@ -1,7 +1,7 @@
 //! Promise: a sale in Odoo holds the units that still have to leave the ledger's locations for it, whatever happened
 //! to it before.
 
-use channels::ParseResult;
+use parsing::ParseResult;
 use serde_json::{Value, json};
 use types::erp::{ErpFact, ErpImage, ErpOrigin};
 use types::fact::Fact;

@@ -3,8 +3,8 @@
 //! The records have the shape in which Odoo 16.0, 18.0 and 19.0 answered `search_read`. The shape of Odoo 20 follows
 //! the list of changed fields in `OpenUpgrade` (stock 20.0.1.1).
 
-use channels::{ParseResult, Verified};
 use http::HeaderMap;
+use parsing::{ParseResult, Verified};
 use serde_json::{Value, json};
 use types::fact::Fact;
 

@@ -2,7 +2,7 @@
 
 mod polled;
 
-use channels::{ParseResult, Parsed};
+use parsing::{ParseResult, Parsed};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use types::catalogue::CatalogueFact;

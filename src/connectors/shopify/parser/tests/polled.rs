@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use channels::ParseResult;
-use channels::poll::RecordsPage;
+use parsing::ParseResult;
+use parsing::poll::RecordsPage;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use types::fact::Fact;

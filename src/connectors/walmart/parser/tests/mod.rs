@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use channels::{ParseResult, Parsed};
+use parsing::{ParseResult, Parsed};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use types::fact::Fact;

@@ -1,7 +1,7 @@
 //! Promise: an order of `WooCommerce` counts even if an extension or an older version of the API writes its lines
 //! differently.
 
-use channels::ParseResult;
+use parsing::ParseResult;
 use serde_json::{Value, json};
 use types::fact::Fact;
 use types::order::LineImage;

@@ -4,7 +4,7 @@ mod lines;
 
 use std::collections::BTreeMap;
 
-use channels::ParseResult;
+use parsing::ParseResult;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use state::order::OrderLine;

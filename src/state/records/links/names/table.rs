@@ -1,6 +1,6 @@
 //! A compact hash table from a channel's id of an item to the ledger's SKU, in 40 bytes an id.
 //!
-//! It is serialised and hashed like [`Buckets`](primitives::collections::buckets::Buckets) of ids and SKUs, and its clones share buckets in the same way.
+//! It is serialised and hashed like [`Buckets`](types::collections::buckets::Buckets) of ids and SKUs, and its clones share buckets in the same way.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;

@@ -7,7 +7,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use stored::changes::actions::ActionName;
+use records::changes::actions::ActionName;
 
 use super::{
     Departure, DocumentCommand, DocumentReader, DocumentUndo, DocumentUnits, DocumentVerb, Ending,

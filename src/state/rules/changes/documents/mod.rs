@@ -18,8 +18,8 @@ use crate::machine::data::Data;
 use crate::machine::{Engine, Work};
 use crate::skus::is_of_merge;
 
-use stored::changes::documents::DocumentUndo;
-pub use stored::changes::documents::{
+use records::changes::documents::DocumentUndo;
+pub use records::changes::documents::{
     Departure, Document, DocumentCommand, DocumentUnits, DocumentVerb, Documents, Ending,
     LineDeparture,
 };

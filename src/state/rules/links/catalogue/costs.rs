@@ -8,7 +8,7 @@ use crate::collections::buckets::rank_of;
 use crate::links::names::ItemId;
 use crate::machine::Engine;
 
-pub use stored::stock::ShopCost;
+pub use records::stock::ShopCost;
 
 impl Engine {
     /// Takes the cost of a listing for its SKU, unless the SKU follows another listing that is still linked.

@@ -16,7 +16,7 @@ use crate::links::names::{ItemId, composed};
 use crate::machine::Engine;
 use crate::{Data, Id, Packed, limits};
 
-use stored::links::catalogue::entry::Tie;
+use records::links::catalogue::entry::Tie;
 
 /// A set of entries that the index lists. Of two texts, the first is the channel.
 #[derive(Clone, Copy, Debug)]

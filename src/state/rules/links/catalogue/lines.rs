@@ -18,7 +18,7 @@ use crate::links::names::{ItemId, is_number};
 use crate::machine::{Engine, Work};
 use crate::order::{LineImage, Order, OrderId, OrderLine, OrderTraits};
 
-use stored::links::catalogue::AwaitedName;
+use records::links::catalogue::AwaitedName;
 
 impl Engine {
     /// The SKU of a new line, or `None` if the line has to wait. `text` is the SKU in its payload.

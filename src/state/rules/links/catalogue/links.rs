@@ -17,7 +17,7 @@ use crate::listing::ListingId;
 use crate::machine::{Engine, Work};
 use crate::{Data, Id, Packed};
 
-use stored::links::catalogue::entry::Tie;
+use records::links::catalogue::entry::Tie;
 
 /// Why an entry is looked at.
 #[derive(Clone, Copy, Default)]

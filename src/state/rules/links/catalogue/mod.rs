@@ -39,8 +39,8 @@ use crate::{Reply, limits};
 pub use costs::ShopCost;
 pub(crate) use index::CatalogueIndex;
 pub use index::{CatalogueCounts, EntrySet};
-pub use stored::links::catalogue::entry::{CatalogueEntry, Hindrance, LinkState, Presence};
-pub use stored::links::catalogue::{CatalogueRequest, Catalogues, ChannelCatalogue, LinkMode};
+pub use records::links::catalogue::entry::{CatalogueEntry, Hindrance, LinkState, Presence};
+pub use records::links::catalogue::{CatalogueRequest, Catalogues, ChannelCatalogue, LinkMode};
 pub(crate) use sweep::ShopMatch;
 pub use types::catalogue::{CatalogueFact, CatalogueItem, Description, Product, Tracking};
 

@@ -16,9 +16,9 @@ use crate::listing::ListingId;
 use crate::machine::{Engine, Work};
 use crate::{Millis, Packed, limits};
 
-pub(super) use stored::links::catalogue::{ShopIdentity, Sweep};
+pub(super) use records::links::catalogue::{ShopIdentity, Sweep};
 
-use stored::links::catalogue::entry::RetainedLink;
+use records::links::catalogue::entry::RetainedLink;
 
 /// The result of comparing the shops of two channels.
 #[derive(Clone, Copy)]

@@ -4,9 +4,9 @@ mod spellings;
 
 use crate::machine::data::Data;
 
-pub(crate) use stored::links::names::is_number;
-pub use stored::links::names::table::NameTable;
-pub use stored::links::names::{ItemId, NameSource, NamedSku, Names, SpacedSku, Waiter};
+pub(crate) use records::links::names::is_number;
+pub use records::links::names::table::NameTable;
+pub use records::links::names::{ItemId, NameSource, NamedSku, Names, SpacedSku, Waiter};
 pub use types::text::{composed, decoded, trimmed};
 
 impl Data {

@@ -16,7 +16,7 @@ use crate::machine::{Engine, Work};
 use crate::stock::reservation::{Reservation, ReservationStatus};
 use crate::{Millis, Reply};
 
-pub use stored::stock::reservation::Escrowed;
+pub use records::stock::reservation::Escrowed;
 pub use types::quota::{QuotaEvent, QuotaEventKind, QuotaReservation};
 
 impl Engine {

@@ -35,10 +35,10 @@ use crate::stock::kits::Parts;
 use crate::stock::reservation::ReservedLine;
 use crate::{Id, Reply};
 
-pub use stored::stock::escrow::{HolderStatus, Quota, QuotaGrant, Quotas, Shares, Size};
+pub use records::stock::escrow::{HolderStatus, Quota, QuotaGrant, Quotas, Shares, Size};
 pub use types::quota::Holder;
 
-use stored::stock::escrow::DEMAND_PARTS;
+use records::stock::escrow::DEMAND_PARTS;
 
 /// How a holder's quotas answer a request for a reservation.
 #[derive(Clone, Debug, PartialEq, Eq)]

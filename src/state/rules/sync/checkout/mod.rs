@@ -23,7 +23,7 @@ use crate::order::{Order, OrderId};
 use crate::{Data, Millis, Reply};
 
 pub use protection::CheckoutProtection;
-pub use stored::sync::checkout::{Checkout, CheckoutVerdict, LackingListing};
+pub use records::sync::checkout::{Checkout, CheckoutVerdict, LackingListing};
 pub use types::checkout::{
     Cart, CartLine, CheckoutRequest, CheckoutStep, PluginVersion, ShopStatus,
 };

@@ -3,7 +3,7 @@
 use super::PluginVersion;
 use crate::Data;
 
-pub use stored::sync::checkout::protection::CheckoutProtection;
+pub use records::sync::checkout::protection::CheckoutProtection;
 
 impl Data {
     /// The heartbeat and counters of a channel's checkout; inactive if the shop never sent a

@@ -1,4 +1,4 @@
-//! Stands in for the crate `base`: the same pure modules and clock, and an [`http`] that replaces the network.
+//! Stands in for the crate `runtime`: the same pure modules and clock, and an [`http`] that replaces the network.
 
 #[path = "../../../../src/node/runtime/backoff.rs"]
 mod backoff;
