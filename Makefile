@@ -14,7 +14,7 @@ RUNNER = $(CARGO) build --workspace --locked --bin test-runner && CARGO="$(CARGO
 # The test program of `make test-one`.
 IN ?= state
 
-.PHONY: run package package-typescript test test-all test-one test-long test-fresh test-planted planted-in-nodes planted-in-source test-plugin test-upgrade chaos soak check doc docs reference screenshots lint lint-plugin lint-sealed lint-scripts conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-memory bench-messages bench-offers bench-raft bench-regions bench-scale bench-upgrade seal cluster fuzz fuzz-build fuzz-corpus
+.PHONY: run package package-typescript test test-all test-one test-long test-fresh test-planted planted-in-nodes planted-in-source test-plugin test-upgrade sim chaos soak check doc docs reference screenshots lint lint-plugin lint-sealed lint-scripts conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-memory bench-messages bench-offers bench-raft bench-regions bench-scale bench-upgrade seal cluster fuzz fuzz-build fuzz-corpus
 
 run: ## runs a local cluster with simulated shops; Ctrl-C stops it and checks the result
 	$(CARGO) --config .cargo/run.toml run --locked -- demo
@@ -59,7 +59,7 @@ test-fresh: ## runs properties, simulations, file damage and chaos with a new se
 test-planted: planted-in-nodes planted-in-source ## plants bugs in simulated nodes and in a copy of the source, and checks that tests catch each
 
 planted-in-nodes:
-	$(CARGO) test --locked --workspace --test node sim::planted:: -- --ignored
+	$(CARGO) test --locked --workspace --test sim planted:: -- --ignored
 
 planted-in-source:
 	$(CARGO) test --locked --workspace --test planted_bugs -- --nocapture
@@ -73,6 +73,10 @@ test-plugin: ## the tests of the WooCommerce plugin alone; needs phpunit
 
 test-upgrade: ## builds the last release from Git, and runs a rolling upgrade under traffic; FROM=0.2 selects another release
 	CARGO="$(CARGO)" tests/upgrade/run
+
+sim: ## runs the simulator: `make sim ARGS="--seed 7 --hours 240"`
+	$(CARGO) build --workspace --locked --bin stockraft-sim
+	$(or $(CARGO_TARGET_DIR),target)/debug/stockraft-sim $(ARGS)
 
 MINUTES ?= 5
 chaos: ## injects failures into three regions and checks all guarantees: `make chaos MINUTES=60`; SEED=7 repeats a run

@@ -22,7 +22,7 @@ const GROUPS: Groups = &[
     ("Monitoring", &["attention", "audit", "report", "doctor"]),
     ("Administration", &["user", "access", "setting", "queue"]),
     ("Cluster", &["setup", "join", "cluster", "cert", "check"]),
-    ("Other", &["sim", "sim-marketplace", "completions", "man"]),
+    ("Other", &["sim-marketplace", "completions", "man"]),
 ];
 
 const CHANNEL_GROUPS: Groups = &[

@@ -11,7 +11,7 @@
 //! | `help`, `manual` | the groups of `--help`; `completions`, `man` |
 //! | `ask`, `output`, `error`, `logging` | shared: requests to a node, tables and JSON, errors, the log |
 //!
-//! `demo` and `sim` are in `src/lab/`.
+//! `demo` is in `src/demo/`.
 
 mod access;
 mod ask;
@@ -43,7 +43,7 @@ use clap::{ArgMatches, Args, FromArgMatches as _, Parser, Subcommand, ValueEnum}
 
 use error::CommandError;
 pub use help::command;
-use runtime::terminal::{print_error, print_line};
+use runtime::terminal::print_error;
 use schema::{Named, OpenEnum};
 
 /// Keeps inventory in sync across shops, marketplaces and ERPs.
@@ -112,11 +112,6 @@ enum CliCommand {
         after_help = "Example:\n  stockraft demo --regions eu,us,apac --rate 50 --seconds 60"
     )]
     Demo(demo::DemoOptions),
-    /// Runs a deterministic simulation of a cluster.
-    ///
-    /// Nodes, disks, networks, clocks and marketplaces fail in virtual time, as the seed decides.
-    #[command(after_help = "Example:\n  stockraft sim --seed 7 --hours 240 --events 10000")]
-    Sim(sim::SimOptions),
     /// Runs a simulated marketplace to test your setup against.
     #[command(
         after_help = "Example:\n  stockraft sim-marketplace --kind woocommerce --items 20 --orders-per-second 2"
@@ -348,7 +343,6 @@ async fn run(command: CliCommand) -> Result<(), CommandError> {
         CliCommand::Demo(options) => {
             Box::pin(demo::run(options)).await.map_err(CommandError::Operation)
         }
-        CliCommand::Sim(options) => simulate(options).await,
         CliCommand::SimMarketplace(options) => Box::pin(sim_marketplace::run(options)).await,
         CliCommand::Check { config } => cluster::check::run(&config),
         CliCommand::Setup(args) => Box::pin(cluster::setup::setup(args)).await,
@@ -384,14 +378,6 @@ async fn run(command: CliCommand) -> Result<(), CommandError> {
     }
 }
 
-/// Runs a simulation on a thread of its own, because it has its own clock and runtime.
-async fn simulate(options: sim::SimOptions) -> Result<(), CommandError> {
-    let run = runtime::task::blocking(move || sim::run(&options, print_line));
-    run.await
-        .map_err(|error| CommandError::Operation(error.to_string()))?
-        .map_err(CommandError::Operation)
-}
-
 /// Ends the process at any panic. A node that lost one thread must not continue without it.
 fn end_with_any_panic() {
     let report = std::panic::take_hook();
@@ -412,7 +398,7 @@ fn end_with_any_panic() {
     }));
 }
 
-/// For the tests that must fail then.
+/// Activates the bug that a test names in the environment.
 fn plant_bug() {
     match config::planted_bug().as_deref() {
         None => {}

@@ -17,7 +17,6 @@ mod queue;
 mod reference;
 mod released;
 mod repository;
-mod sim;
 mod stock;
 mod support;
 mod team;

@@ -1,4 +1,4 @@
-//! `stockraft sim`: its options and its output.
+//! `stockraft-sim`: its options and its output.
 
 use std::io::Write as _;
 use std::time::Duration;
@@ -8,8 +8,11 @@ use super::shrink::{ranges, shrink};
 use super::{LISTED, NODES, RunResult, SimPlan, offers, parts, simulate, simulate_with_progress};
 use crate::market::shop;
 
-/// The options of a simulation.
-#[derive(Clone, Debug, clap::Args)]
+/// Runs a deterministic simulation of a cluster.
+///
+/// Nodes, disks, networks, clocks and marketplaces fail in virtual time, as the seed decides.
+#[derive(Clone, Debug, clap::Parser)]
+#[command(name = "stockraft-sim")]
 pub struct SimOptions {
     /// The seed. Without it, a random one is used and printed.
     #[arg(long)]
@@ -150,7 +153,7 @@ impl SimPlan {
     /// The command that repeats this plan.
     fn command(&self) -> String {
         let mut command = format!(
-            "stockraft sim --seed {} --events {} --hours {}",
+            "stockraft-sim --seed {} --events {} --hours {}",
             self.seed, self.events, self.hours
         );
         for (option, value) in [("distance", self.distance_ms), ("backlog", self.backlog)] {

@@ -74,7 +74,7 @@ pub(crate) async fn edit(
         milli.ok_or_else(|| wrong("rate: between 0.001 and 1000000 calls a second".into()))
     });
     let rate = rate.transpose()?;
-    parsing::check_limits(edit.burst, edit.dedup_window_ms).map_err(wrong)?;
+    channels::check_limits(edit.burst, edit.dedup_window_ms).map_err(wrong)?;
     let members = admin.raft.status().members;
     if let Some(home) =
         edit.home.filter(|home| members.iter().all(|status| status.member.id != *home))
@@ -89,7 +89,7 @@ pub(crate) async fn edit(
         return Err(wrong("fetches: the config file of this server names no api for it".into()));
     }
     locations::check_sum(&admin, edit.sells_from.as_deref().unwrap_or_default()).await?;
-    let edits = edit.edits.as_ref().map(parsing::drifts::mode).transpose()?;
+    let edits = edit.edits.as_ref().map(channels::drifts::mode).transpose()?;
     redefine(&admin, &name, |definition| {
         if let Some(sum) = &edit.sells_from {
             definition.sells_from.clone_from(sum);

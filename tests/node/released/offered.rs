@@ -24,8 +24,8 @@ use crate::support::mugs;
 const NEEDS: &str = " needs ";
 /// A secret in the form of Standard Webhooks, which every kind of channel takes.
 const SECRET: &str = "whsec_YSBzZWNyZXQgb2YgYSB0ZXN0IDAxMjM0";
-/// Flags that a later release removed. `docs/operate/upgrade.md` has a step for each.
-const REMOVED_FLAGS: [&str; 2] = ["stockraft sim --rules", "stockraft sim --upgrade"];
+/// The command that 0.6 removed. `docs/operate/upgrade.md` has the step.
+const REMOVED_COMMAND: &str = "sim";
 
 fn pinned(release: Release, name: &str) -> BTreeSet<String> {
     fs::read_to_string(release.file(name)).unwrap().lines().map(String::from).collect()
@@ -105,7 +105,7 @@ fn the_commands_and_flags_of_each_release_are_still_offered() {
     let present = flags(&testkit::program(), &[]);
     for release in WITH_INTERFACES {
         let mut released = pinned(release, "flags.txt");
-        released.retain(|line| !REMOVED_FLAGS.contains(&line.as_str()));
+        released.retain(|line| line.split(' ').nth(1) != Some(REMOVED_COMMAND));
         assert_eq!(breaking_changes(&released, &present), [""; 0], "release {}", release.name);
     }
 

@@ -1,4 +1,4 @@
-//! `stockraft sim --offers`: the quantities that shops show while customers buy, judged by the oracle.
+//! `stockraft-sim --offers`: the quantities that shops show while customers buy, judged by the oracle.
 //!
 //! Three nodes push to six marketplaces, one for each kind of behaviour. The marketplaces sell what they show and keep
 //! their own orders. Two of them sell from two places, and one lists each SKU twice. An ERP among them sells nothing and

@@ -146,7 +146,7 @@ fn accepted_edits_create_and_lose_no_unit() {
 #[test]
 fn the_baseline_misses_only_by_its_raises() {
     for is_split in [false, true] {
-        let (verdict, conditions) = ::sim::judge_baseline(is_split).unwrap();
+        let (verdict, conditions) = stockraft_sim::judge_baseline(is_split).unwrap();
         assert!(verdict.whole.sold > 500, "next to nothing was sold");
         // It never reads, so it sets quantities over sales that it has not heard of yet.
         let mut missed = oracle::misses(&verdict, conditions);

@@ -1,6 +1,7 @@
 //! Tests that run the simulator. They use virtual time only, so a busy machine changes none of their results.
 //!
 //! `SIM_SEED` is the first seed, by default 1. The output of a failed test has the command of each of its runs.
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
 mod invariants;
 mod offers;
@@ -21,9 +22,8 @@ fn has_fresh_seeds() -> bool {
 
 /// Runs the simulator with this planted bug, or with none. Returns its exit code and its output.
 fn run(bug: Option<&str>, options: &str) -> (Option<i32>, String) {
-    eprintln!("SIM_SEED={}: stockraft sim {options}", seed(1));
-    let run = testkit::stockraft()
-        .arg("sim")
+    eprintln!("SIM_SEED={}: stockraft-sim {options}", seed(1));
+    let run = std::process::Command::new(env!("CARGO_BIN_EXE_stockraft-sim"))
         .args(options.split_whitespace())
         .envs(bug.map(|bug| ("STOCKRAFT_PLANTED_BUG", bug)))
         .output()

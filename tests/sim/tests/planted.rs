@@ -68,7 +68,7 @@ fn a_shortened_history_fails_again_and_is_much_shorter() {
     let events = |size: &str| size.split(' ').next().unwrap().parse::<u64>().unwrap();
     assert!(events(size.1) * 5 < events(size.0), "{} to {}", size.0, size.1);
     let replay =
-        found.lines().find_map(|line| line.strip_prefix("replay: stockraft sim ")).unwrap();
+        found.lines().find_map(|line| line.strip_prefix("replay: stockraft-sim ")).unwrap();
     let again = simulated(bug, &format!("--as-is {replay}"));
     let broken = |said: &str| {
         let line = said.lines().find(|line| line.contains(" BROKEN "));
