@@ -139,9 +139,9 @@ bench-messages: ## the rates of webhooks and of an import, with and without stoc
 	$(BENCH) --bench speed -- messages
 
 bench-paths: ## reservations, parsing, deep topics, and the time until a sale is on another channel
-	$(BENCH) --bench road
-	$(BENCH) --bench queue
-	$(BENCH) --bench window
+	$(BENCH) --bench speed -- paths
+	$(BENCH) --bench speed -- deep_topics
+	$(BENCH) --bench speed -- window
 
 bench-raft: ## Raft commits per second, on loopback and with 200 ms between the nodes
 	$(CARGO) test --profile dist --locked -p stockraft-cluster --test nodes rate:: -- --ignored --nocapture
@@ -155,35 +155,35 @@ bench-regions: ## the cost of 200 ms between regions; needs root, ip and TUN dev
 
 SIZE ?= 1000000
 bench-scale: ## capacity and latency with large data sets; SIZE=20000 is a quick run
-	$(BENCH) -p stockraft-state --bench scale -- $(SIZE)
-	[ $(SIZE) -lt 1000000 ] || $(BENCH) -p stockraft-state --bench scale -- days
-	$(BENCH) -p stockraft-state --bench allocation
-	$(BENCH) -p stockraft-state --bench queue -- $$((5 * $(SIZE)))
-	$(BENCH) --bench node -- $(SIZE)
-	$(BENCH) --bench queue -- $(SIZE)
+	$(BENCH) -p stockraft-state --bench state -- $(SIZE)
+	[ $(SIZE) -lt 1000000 ] || $(BENCH) -p stockraft-state --bench state -- days
+	$(BENCH) -p stockraft-state --bench state -- allocation
+	$(BENCH) -p stockraft-state --bench state -- queue $$((5 * $(SIZE)))
+	$(BENCH) --bench scale -- $(SIZE)
+	$(BENCH) --bench speed -- deep_topics $(SIZE)
 
 bench-memory: ## the memory of a node with a year of orders, its reports and a backup; takes DAYS=30 and CGROUP=directory
-	$(BENCH) --bench node -- year $(DAYS)
+	$(BENCH) --bench scale -- year $(DAYS)
 
 bench-catalogue: ## the intake of two catalogues, searches and sorted pages
-	$(BENCH) -p stockraft-state --bench catalogue -- 100000
-	$(BENCH) -p stockraft-state --bench catalogue -- $(SIZE)
+	$(BENCH) -p stockraft-state --bench state -- catalogue 100000
+	$(BENCH) -p stockraft-state --bench state -- catalogue $(SIZE)
 
 bench-audit: SIZE = 100000
 bench-audit: ## the CPU time and memory of an audit of SIZE listings, and the latency of sales during it
-	$(BENCH) --bench audit -- $(SIZE)
+	$(BENCH) --bench scale -- audit $(SIZE)
 
 bench-console: SIZE = 100000
 bench-console: ## the time and the size of each page of the console, with SIZE SKUs and as many orders
-	$(BENCH) --bench console -- $(SIZE)
+	$(BENCH) --bench scale -- console $(SIZE)
 
 bench-import: ## a file of new SKUs: its preview, import and undo, and the memory of `stock list`
-	$(BENCH) --bench import -- 100000
-	$(BENCH) --bench import -- $(SIZE)
+	$(BENCH) --bench scale -- import 100000
+	$(BENCH) --bench scale -- import $(SIZE)
 
 bench-upgrade: SIZE = 100000
 bench-upgrade: ## the upgrade of a node with SIZE SKUs and orders; RELEASED=FILE names the binary of the last release
-	$(BENCH) --bench upgrading -- $(SIZE)
+	$(BENCH) --bench scale -- upgrade $(SIZE)
 
 fuzz: ## fuzzes parsers, signatures, the state machine, frames and stored data: `make fuzz SECONDS=5`; needs a C++ compiler
 	SEED=$(SEED) tests/fuzz/run $(SECONDS)

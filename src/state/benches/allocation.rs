@@ -3,9 +3,6 @@
 //!
 //! `make bench-scale`; a number as argument is the count of listings.
 
-#![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
-
-use std::error::Error;
 use std::time::{Duration, Instant};
 
 use state::allocation::policy::{Mode, Policy};
@@ -19,12 +16,12 @@ use state::ledger::MovementKind;
 use state::limits::{DAY_MS, INTENT_SKUS_MAX, REQUEST_MOVEMENTS_MAX};
 use state::{Reply, Stamp, State};
 
+use crate::Fallible;
+
 const LISTINGS: u64 = 100_000;
 const CHANNELS: [&str; 4] = ["amazon", "ebay", "shop", "walmart"];
 
-type Fallible<T> = Result<T, Box<dyn Error>>;
-
-fn main() -> Fallible<()> {
+pub(crate) fn main() -> Fallible<()> {
     let asked = std::env::args().find_map(|argument| argument.parse().ok());
     let skus = asked.unwrap_or(LISTINGS) / 4;
     let mut bench = Bench { state: State::current(), index: 0, serial: 0 };

@@ -1,9 +1,7 @@
 //! The cost of a large catalogue: its intake, searches and sorted pages among 100,000 SKUs with two listings each, and a
 //! rename. The yardstick of the intake is a mapping of the same listings.
 //!
-//! `cargo bench -p stockraft-state --bench catalogue`; a number as argument is the count of SKUs.
-
-#![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
+//! `make bench-catalogue`; a number as argument is the count of SKUs.
 
 use std::time::Instant;
 
@@ -28,7 +26,7 @@ const NAMES: [&str; 4] = [
     "陶器のマグカップ 取っ手付き 青",
 ];
 
-fn main() {
+pub(crate) fn main() {
     let skus = std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(SKUS);
     println!("{skus} SKUs with two listings each");
     let mut bench = Bench::stocked(skus);

@@ -8,9 +8,6 @@
 //!
 //! `make bench-scale`; a number as argument is the depth.
 
-#![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
-
-use std::error::Error;
 use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::time::{Duration, Instant};
@@ -23,6 +20,8 @@ use state::queue::request::{
 use state::queue::settings::{MESSAGES_MAX, TopicSettings};
 use state::{Command, Reply, Stamp, State};
 
+use crate::{Fallible, rss};
+
 const SIZE: u64 = 100_000;
 const SHALLOW: u64 = 1_000;
 const BODY_BYTES: usize = 1_024;
@@ -32,9 +31,7 @@ const ROUND: u32 = 500;
 const ROUNDS: u32 = 40;
 const RATIO_MAX: f64 = 1.5;
 
-type Fallible<T> = Result<T, Box<dyn Error>>;
-
-fn main() -> Fallible<()> {
+pub(crate) fn main() -> Fallible<()> {
     let size = std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(SIZE);
     let mut bench = Bench { state: State::current(), index: 0 };
     println!("{size} messages of {BODY_BYTES} bytes\n\n1. memory");
@@ -208,11 +205,4 @@ impl Bench {
 
 fn lease(max: u32) -> QueueRequestKind {
     QueueRequestKind::Lease { group: "erp".into(), max, lease_ms: 60_000_000 / 2 }
-}
-
-/// Resident memory of this process, in bytes.
-fn rss() -> Fallible<u64> {
-    let statm = std::fs::read_to_string("/proc/self/statm")?;
-    let pages: u64 = statm.split(' ').nth(1).ok_or("no resident pages")?.parse()?;
-    Ok(pages * 4096)
 }

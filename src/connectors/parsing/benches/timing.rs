@@ -1,5 +1,5 @@
 //! Measures whether the time of a refusal reveals how much of a forged code was right:
-//! `cargo bench -p stockraft-channels`.
+//! `cargo bench -p stockraft-parsing`.
 //!
 //! The benchmark verifies codes that are wrong in their first byte and codes that are wrong in their last, in random
 //! order. Welch's t then tells whether their times differ by more than chance. The method, and the rule that a t

@@ -10,9 +10,7 @@
 
 #![expect(clippy::indexing_slicing, reason = "a bench may end when something is not there")]
 
-#[path = "offers/market.rs"]
 mod market;
-#[path = "offers/shops.rs"]
 mod shops;
 
 use std::collections::VecDeque;

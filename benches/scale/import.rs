@@ -3,9 +3,6 @@
 //! `make bench-import` runs it for 100,000 SKUs and for `SIZE`. The yardstick books the same units by `POST /v1/movements`, which
 //! has no file to read, no preview and no undo.
 
-#![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
-
-use std::error::Error;
 use std::fmt::Write as _;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
@@ -13,7 +10,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use testkit::{Cluster, Node, TOKEN, stockraft};
 
-type Fallible<T> = Result<T, Box<dyn Error>>;
+use crate::Fallible;
 
 /// SKUs of which `stock list` is measured.
 const LISTED_MAX: usize = 100_000;
@@ -41,7 +38,7 @@ fn run(node: &Node, words: &[&str]) -> Fallible<(f64, u64)> {
 }
 
 #[tokio::main]
-async fn main() -> Fallible<()> {
+pub(crate) async fn main() -> Fallible<()> {
     let size = std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(LISTED_MAX);
     let rows: Vec<(String, usize)> =
         (0..size).map(|n| (format!("SKU-{n:07}"), 1 + n % 90)).collect();

@@ -1,7 +1,5 @@
 //! A `WooCommerce` shop that is only a table of quantities. The simulated one searches all its items at each call.
 
-#![allow(clippy::indexing_slicing, reason = "a bench may end when something is not there")]
-
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 use serde_json::{Value, json};
 use testkit::SECRET;

@@ -9,14 +9,6 @@
 //! runs, with that many messages. Each node is a process of its own.
 //! The load comes from this process and shares the machine with them.
 
-#![expect(clippy::indexing_slicing, reason = "a bench may end when something is not there")]
-#![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
-
-#[path = "speed/ours.rs"]
-mod ours;
-#[path = "speed/workers.rs"]
-mod workers;
-
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::Instant;
@@ -26,10 +18,10 @@ use serde_json::json;
 use testkit::Cluster;
 use tokio::task::JoinSet;
 
-use workers::{BODY_BYTES, publish, work};
+use crate::workers::{BODY_BYTES, publish, work};
+use crate::{Fallible, ours};
 
 /// The result of a benchmark. A failure is only reported.
-type Fallible<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const CONNECTIONS: usize = 64;
 /// Workers that acknowledge their messages one by one, and the messages of each.
@@ -43,7 +35,7 @@ const ROUNDS: u32 = 5;
 /// The number of times that memory is measured until the full depth is reached.
 const PARTS: usize = 10;
 
-fn main() -> Fallible<()> {
+pub(crate) fn main() -> Fallible<()> {
     let most = getrlimit(Resource::Nofile).maximum;
     setrlimit(Resource::Nofile, Rlimit { current: most, maximum: most })?;
     let runtime = tokio::runtime::Runtime::new()?;

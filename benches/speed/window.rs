@@ -3,9 +3,7 @@
 //! time runs from the receipt of each webhook to the other store's confirmation. Then a warehouse receipt of 5,000
 //! SKUs arrives while sales go on. It must not delay any sale beyond its time window.
 //!
-//! `cargo bench --bench window -- [SALES A SECOND] [SECONDS]`. Stores, load and nodes share this machine.
-
-#![expect(clippy::indexing_slicing, reason = "a bench may end when something is not there")]
+//! `cargo bench --bench speed -- window [SALES A SECOND] [SECONDS]`. Stores, load and nodes share this machine.
 
 use std::time::Duration;
 
@@ -14,8 +12,9 @@ use marketplace::{Costs, ShopItem, ShopKind, ShopOptions, SimulatedShop, Warehou
 use serde_json::{Value, json};
 use testkit::Cluster;
 
+use crate::Fallible;
+
 /// The result of a benchmark. A failure is only reported.
-type Fallible<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const SKUS: u64 = 10_000;
 const RECEIVED: u64 = 5_000;
@@ -28,8 +27,7 @@ fn sku(n: u64) -> String {
     format!("TEE-{n:05}")
 }
 
-#[expect(clippy::print_stdout, reason = "a bench prints what it measured")]
-fn main() -> Fallible<()> {
+pub(crate) fn main() -> Fallible<()> {
     let numbers: Vec<u32> = std::env::args().filter_map(|arg| arg.parse().ok()).collect();
     let rate = numbers.first().copied().unwrap_or(1_000);
     let seconds = numbers.get(1).copied().unwrap_or(20);
@@ -144,7 +142,6 @@ async fn quiet(cluster: &Cluster) -> Fallible<()> {
     }
 }
 
-#[expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 async fn report(cluster: &Cluster, stores: &[SimulatedShop], what: &str) -> Fallible<()> {
     let orders = stores[0].stats().orders;
     println!("{what}: {orders} orders so far");

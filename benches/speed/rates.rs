@@ -11,26 +11,6 @@
 //! Run it with `make bench`. `webhooks` or `topics` as an argument runs one part. Each server is a process of its own. The load
 //! comes from this process and shares the machine with them.
 
-#![expect(clippy::indexing_slicing, reason = "a bench may end when something is not there")]
-#![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
-
-#[path = "speed/bare.rs"]
-mod bare;
-#[path = "speed/etcd.rs"]
-mod etcd;
-#[path = "speed/nats.rs"]
-mod nats;
-#[path = "speed/orders.rs"]
-mod orders;
-#[path = "speed/ours.rs"]
-mod ours;
-#[path = "speed/peer.rs"]
-mod peer;
-#[path = "speed/redis.rs"]
-mod redis;
-#[path = "speed/workers.rs"]
-mod workers;
-
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -40,11 +20,11 @@ use marketplace::load::{self, LoadPlan, LoadReport};
 use testkit::follower::TOPICS;
 use testkit::{Cluster, Node, TOKEN, stockraft};
 
-use orders::{SECRET, store};
-use workers::{BODY_BYTES, Producer, Worker, publish, work};
+use crate::orders::{SECRET, store};
+use crate::workers::{BODY_BYTES, Producer, Worker, publish, work};
+use crate::{Fallible, bare, etcd, nats, ours, redis};
 
 /// The result of a benchmark. A failure is only reported.
-type Fallible<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const CONNECTIONS: usize = 64;
 const ROUNDS: u64 = 3;
@@ -78,7 +58,7 @@ struct Series {
 #[derive(Default)]
 struct Figures(Vec<Series>);
 
-fn main() -> Fallible<()> {
+pub(crate) fn main() -> Fallible<()> {
     let (runtime, has) =
         (tokio::runtime::Runtime::new()?, |word| std::env::args().any(|of| of == word));
     if has("--bare") {

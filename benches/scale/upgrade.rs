@@ -2,8 +2,6 @@
 //!
 //! `make bench-upgrade RELEASED=FILE` runs it with the binary of the last release. The baseline is that binary's own restart.
 
-#![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
-
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -11,16 +9,13 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use serde_json::{Value, json};
 use testkit::{Cluster, Node, orders};
 
-type Fallible<T> = Result<T, Box<dyn std::error::Error>>;
+use crate::Fallible;
+use crate::large_shop::sku;
 
 /// The orders after the snapshot of the killed node.
 const TAIL: u64 = 2_000;
 /// The pause between two webhooks to a starting node.
 const GAP: Duration = Duration::from_millis(100);
-
-fn sku(n: u64) -> String {
-    format!("SKU-{n:07}")
-}
 
 /// Sends orders of one unit, for the SKUs in turn.
 async fn sell(node: &Node, numbers: std::ops::Range<u64>, size: u64) -> Fallible<()> {
@@ -73,7 +68,7 @@ fn copy(from: &Path, to: &Path) -> Fallible<()> {
 }
 
 #[tokio::main]
-async fn main() -> Fallible<()> {
+pub(crate) async fn main() -> Fallible<()> {
     let size: u64 = std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(100_000);
     let old = PathBuf::from(std::env::var_os("RELEASED").ok_or("RELEASED must name a binary")?);
     let mut cluster = Cluster::start(1, |node| node.program.clone_from(&old)).await;

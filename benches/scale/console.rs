@@ -2,22 +2,17 @@
 //!
 //! `make bench-console` runs it for 100,000 SKUs, or for `SIZE`. The baseline is `GET /v1/stock/{sku}`, which reads one SKU.
 
-#![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
-
-mod large_shop;
-
-use std::error::Error;
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
 
+use crate::large_shop::{Quantities, sku};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use large_shop::{Quantities, sku};
 use serde_json::{Value, json};
 use testkit::http::Http;
 use testkit::{CHANNEL, Cluster, Node, TOKEN, orders};
 use tokio::time::{sleep, timeout};
 
-type Fallible<T> = Result<T, Box<dyn Error>>;
+use crate::{Fallible, large_shop};
 
 const SIZE_DEFAULT: u64 = 100_000;
 /// The bounds of a page.
@@ -286,7 +281,7 @@ async fn measure_pages(node: &Node, size: u64) -> Fallible<usize> {
 }
 
 #[tokio::main]
-async fn main() -> Fallible<()> {
+pub(crate) async fn main() -> Fallible<()> {
     let size = std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(SIZE_DEFAULT);
     let listed = size - size / RARE;
     let shown = || Quantities::new((0..listed).map(|n| units(n).cast_signed()).collect());

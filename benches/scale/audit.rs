@@ -1,23 +1,18 @@
 //! Measures the processor time and the memory of an audit, and whether it delays sales. One node has a small Shopify store that
 //! sells, and a large `WooCommerce` shop that shows these sales while it is audited.
 //!
-//! `cargo bench --bench audit -- [LISTINGS]`.
-
-#![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
-#![expect(clippy::indexing_slicing, reason = "a bench may end when something is not there")]
-
-mod large_shop;
+//! `make bench-audit` runs it for 100,000 listings, or for `SIZE`.
 
 use std::time::{Duration, Instant};
 
-use large_shop::{QUIET_CHANNEL, Quantities, sku};
+use crate::large_shop::{QUIET_CHANNEL, Quantities, sku};
 use marketplace::connect::shop_config;
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
 use serde_json::{Value, json};
 use testkit::{Cluster, Node, PATIENCE};
 use tokio::time::{sleep, timeout};
 
-type Fallible<T> = Result<T, Box<dyn std::error::Error>>;
+use crate::{Fallible, large_shop};
 
 const UNITS: i64 = 1_000;
 const PAGE: usize = 100;
@@ -32,7 +27,7 @@ const SECONDS_MAX: f64 = 60.0;
 const MIB_MAX: u64 = 100;
 
 #[tokio::main]
-async fn main() -> Fallible<()> {
+pub(crate) async fn main() -> Fallible<()> {
     let size = std::env::args()
         .find_map(|argument| argument.parse().ok())
         .unwrap_or(LISTINGS)

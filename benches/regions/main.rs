@@ -14,9 +14,7 @@
 #![expect(clippy::indexing_slicing, reason = "a bench may end when something is not there")]
 #![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 
-#[path = "regions/probe.rs"]
 mod probe;
-#[path = "regions/world.rs"]
 mod world;
 
 use std::error::Error;

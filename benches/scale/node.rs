@@ -9,21 +9,13 @@
 //! of four locations. The state is made by commands through the node's own log, so its history has the real length.
 //! With the argument `year`, it runs the module of that name instead.
 
-#![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
-
-#[path = "../src/state/benches/scale/goods.rs"]
-mod goods;
-#[path = "node/year.rs"]
-mod year;
-
-use std::error::Error;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use crate::goods::{Goods, LOCATIONS, SHOP, listing, sku};
 use cluster::{Raft, codec};
 use config::Config;
-use goods::{Goods, LOCATIONS, SHOP, listing, sku};
 use marketplace::load::{self, LoadPlan, LoadReport};
 use marketplace::{ShopItem, ShopKind, ShopOptions};
 use runtime::clock;
@@ -34,6 +26,8 @@ use testkit::{Node, write_private};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
+use crate::{Fallible, year};
+
 const SIZE: u64 = 20_000;
 /// The SKUs of the node whose processor time is the yardstick, and the webhooks of one such measurement.
 const SMALL: u64 = 10_000;
@@ -43,15 +37,13 @@ const SECRET: &str = "hush_bench_0123456789abcdef";
 const SEGMENT: u64 = 2_000;
 /// Webhooks a second during the measurements, which a machine can take while it also runs the nodes and the load.
 const RATE: u32 = 100;
-const PROPOSE: Duration = Duration::from_secs(60);
+pub(crate) const PROPOSE: Duration = Duration::from_secs(60);
 /// How long a client keeps trying if the node tells it to come back later.
 const PATIENCE: Duration = Duration::from_secs(60);
 /// How long a node may take until it is ready.
 const START: Duration = Duration::from_secs(120);
 
-type Fallible<T> = Result<T, Box<dyn Error>>;
-
-fn main() -> Fallible<()> {
+pub(crate) fn main() -> Fallible<()> {
     let arguments: Vec<String> = std::env::args().collect();
     let is_year = arguments.iter().any(|argument| argument == "year");
     let size = arguments.iter().find_map(|argument| argument.parse().ok());
@@ -111,7 +103,7 @@ fn filled(dir: &Path, size: u64) -> Fallible<Node> {
 }
 
 /// Runs this program with `--build` and these arguments, to make the data of a stopped node.
-fn built_by_child(node: Node, arguments: &[&str]) -> Fallible<Node> {
+pub(crate) fn built_by_child(node: Node, arguments: &[&str]) -> Fallible<Node> {
     let config = node.dir.join("node.toml");
     write_private(&config, &node.config());
     // Make the state in a process of its own, so that nothing of it remains in the memory of this one.
@@ -143,7 +135,7 @@ async fn fill(raft: &Raft, goods: Goods) -> Fallible<()> {
     Ok(())
 }
 
-async fn receive(raft: &Raft, goods: Goods) -> Fallible<()> {
+pub(crate) async fn receive(raft: &Raft, goods: Goods) -> Fallible<()> {
     for command in goods.receipts() {
         raft.propose(codec::encode(&command), PROPOSE).await?;
     }
@@ -151,7 +143,10 @@ async fn receive(raft: &Raft, goods: Goods) -> Fallible<()> {
 }
 
 /// Makes the state with `commit`, and writes a snapshot of it.
-async fn build(path: &Path, commit: impl AsyncFnOnce(&Raft) -> Fallible<()>) -> Fallible<()> {
+pub(crate) async fn build(
+    path: &Path,
+    commit: impl AsyncFnOnce(&Raft) -> Fallible<()>,
+) -> Fallible<()> {
     let began = Instant::now();
     let config = Config::load(path)?;
     // The node runs in this process. `api` only sends requests to it.
@@ -299,7 +294,7 @@ fn store(numbers: impl Iterator<Item = u64>) -> ShopOptions {
 }
 
 /// A node that keeps little of its log, so that a new one must catch up by snapshot.
-fn plan(dir: &Path, id: u64) -> Node {
+pub(crate) fn plan(dir: &Path, id: u64) -> Node {
     let mut node = Node::new(id, dir.join(id.to_string()));
     node.timing_ms = None;
     node.http = Http::patient(Duration::from_secs(30));
@@ -313,7 +308,7 @@ fn plan(dir: &Path, id: u64) -> Node {
 }
 
 /// Waits until a node answers a path with a success.
-async fn answers(node: &Node, path: &str) -> Fallible<()> {
+pub(crate) async fn answers(node: &Node, path: &str) -> Fallible<()> {
     let deadline = Instant::now() + START;
     while let Err(error) = node.call("GET", path, None).await {
         if Instant::now() > deadline {

@@ -9,11 +9,6 @@
 //! Run it with `make bench-paths`. Each node is a process of its own. The load comes from this process and shares the
 //! machine with them.
 
-#![expect(clippy::indexing_slicing, reason = "a bench may end when something is not there")]
-
-#[path = "speed/orders.rs"]
-mod orders;
-
 use std::hint::black_box;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -32,16 +27,16 @@ use serde_json::json;
 use sha2::Sha256;
 use testkit::{Cluster, TOKEN};
 
-use orders::{SECRET, asked, store};
+use crate::Fallible;
+use crate::orders::{SECRET, asked, store};
 
 /// The result of a benchmark. A failure is only reported.
-type Fallible<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const CONNECTIONS: usize = 64;
 /// Reservations in a round.
 const HOLDS: usize = 5_000;
 
-fn main() -> Fallible<()> {
+pub(crate) fn main() -> Fallible<()> {
     tokio::runtime::Runtime::new()?.block_on(grants())?;
     understanding()
 }
@@ -51,7 +46,6 @@ fn per_second(report: &LoadReport) -> f64 {
     accepted / report.elapsed.as_secs_f64()
 }
 
-#[expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 fn line(what: &str, report: &LoadReport) {
     let ms = |quantile| {
         let us = report.latency_us.value_at_quantile(quantile);
@@ -67,7 +61,6 @@ fn line(what: &str, report: &LoadReport) {
 }
 
 /// Answers the first question.
-#[expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 async fn grants() -> Fallible<()> {
     println!("1. reservations a second at one of three nodes");
     let cluster = Cluster::with_tables(3, "").await;
@@ -124,7 +117,6 @@ fn hold(sku: &str) -> Result<Request<Full<Bytes>>, hyper::http::Error> {
 }
 
 /// Answers the second question.
-#[expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 fn understanding() -> Fallible<()> {
     println!("2. nanoseconds a delivery of Shopify, one thread");
     let deliveries = load::prebuild(&store(), 2_000)?;
@@ -166,7 +158,6 @@ fn understanding() -> Fallible<()> {
 type Understand = fn(&HeaderMap, Verified<'_>) -> Parsed;
 
 /// Measures one delivery of each kind. All use the same HMAC, so the difference is the time for parsing.
-#[expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 fn every_channel() -> Fallible<()> {
     println!("   each kind's sample: HMAC alone, then verified and understood");
     let kinds: [(&str, &str, (&str, &str), Understand); 5] = [

@@ -10,18 +10,9 @@
 //! first of them still recognised?
 //!
 //! `make bench-scale`; a number as argument is the size, so that a small one runs in seconds. Everything is built by
-//! commands, as on a node. `benches/node.rs` shows what a node adds.
-
-#![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
-
-// Snapshots are written and read by the code of a node.
-#[path = "../../../../cluster/src/codec/mod.rs"]
-#[expect(dead_code, unreachable_pub, reason = "it is a public module of another crate")]
-mod codec;
-mod goods;
+//! commands, as on a node. `benches/scale/node.rs` shows what a node adds.
 
 use std::collections::BTreeMap;
-use std::error::Error;
 use std::fs::File;
 use std::io::{BufReader, BufWriter, Write};
 use std::path::Path;
@@ -30,7 +21,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use goods::{Goods, LOCATIONS, SHOP, listing, sku};
+use crate::goods::{Goods, LOCATIONS, SHOP, listing, sku};
 use state::channel::Definition;
 use state::command::origin::Lane;
 use state::command::reply::{Intended, PushStep};
@@ -39,19 +30,15 @@ use state::limits::{self, DAY_MS};
 use state::order::OrderIndex;
 use state::{Data, Reply, Stamp, State};
 
+use crate::{Fallible, codec, rss};
+
 const SIZE: u64 = 20_000;
 const CHANNELS: [&str; 2] = [SHOP, "outlet"];
 /// Deliveries in a segment: as many as an inbox collects between two flushes.
 const SEGMENT: u64 = 50;
 const ORDERS_A_DAY: u64 = 100_000;
 
-/// The allocator of a node.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
-type Fallible<T> = Result<T, Box<dyn Error>>;
-
-fn main() -> Fallible<()> {
+pub(crate) fn main() -> Fallible<()> {
     let arguments: Vec<String> = std::env::args().collect();
     if let Some(at) = arguments.iter().position(|argument| argument == "--read") {
         return read(Path::new(arguments.get(at + 1).ok_or("--read names no file")?));
@@ -328,13 +315,6 @@ fn read(file: &Path) -> Fallible<()> {
     let ready = began.elapsed().as_secs_f64();
     println!("  read in {read:.1} s, ready after {ready:.1} s: {} MiB", mib(rss()?));
     if state.data().stock.is_empty() { Err("nothing was read".into()) } else { Ok(()) }
-}
-
-/// Resident memory of this process, in bytes.
-fn rss() -> Fallible<u64> {
-    let statm = std::fs::read_to_string("/proc/self/statm")?;
-    let pages: u64 = statm.split(' ').nth(1).ok_or("no resident pages")?.parse()?;
-    Ok(pages * 4096)
 }
 
 fn mib(bytes: u64) -> u64 {
