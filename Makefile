@@ -14,7 +14,7 @@ RUNNER = $(CARGO) build --workspace --locked --bin test-runner && CARGO="$(CARGO
 # The test program of `make test-one`.
 IN ?= state
 
-.PHONY: run package package-typescript test test-all test-one test-long test-fresh test-planted planted-in-nodes planted-in-source test-plugin test-upgrade sim chaos soak check doc docs reference screenshots lint lint-plugin lint-sealed lint-scripts conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-memory bench-messages bench-offers bench-raft bench-regions bench-scale bench-upgrade seal cluster fuzz fuzz-build fuzz-corpus
+.PHONY: run package package-typescript test test-all test-one test-corpus test-long test-fresh test-planted planted-in-nodes planted-in-source test-plugin test-upgrade sim chaos soak check doc docs reference screenshots lint lint-plugin lint-sealed lint-scripts conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-memory bench-messages bench-offers bench-raft bench-regions bench-scale bench-upgrade seal cluster fuzz fuzz-corpus
 
 run: ## runs a local cluster with simulated shops; Ctrl-C stops it and checks the result
 	$(CARGO) --config .cargo/run.toml run --locked -- demo
@@ -42,6 +42,10 @@ test-all: test ## adds the slow tests, and those that need root or a tool; lists
 test-one: ## the edit cycle: builds incrementally, and runs T=scripts::orders; IN=node or IN=lib selects other tests than the state's
 	$(CARGO) --config .cargo/edit.toml test --workspace --locked $(if $(filter lib,$(IN)),--lib,--test $(IN)) -- $(T)
 
+test-corpus: ## runs each fuzz target with the inputs of its corpus
+	$(CARGO) build $(FUZZ) --target-dir $(FUZZ_DIR) --locked --no-default-features --bin replay
+	$(FUZZ_DIR)/debug/replay 2>$(FUZZ_DIR)/replay.log || { tail -20 $(FUZZ_DIR)/replay.log; exit 1; }
+
 test-long: ## fresh seeds, planted bugs, upgrades from real releases and optimised fuzzing; SEED=7 repeats the seeds
 	$(MAKE) test-fresh
 	$(MAKE) test-planted
@@ -62,7 +66,7 @@ planted-in-nodes:
 	$(CARGO) test --locked --workspace --test sim planted:: -- --ignored
 
 planted-in-source:
-	$(CARGO) test --locked --workspace --test planted_bugs -- --nocapture
+	$(CARGO) test --locked --workspace --test planted_bugs -- --ignored --nocapture
 
 RELEASE ?= 0.5
 seal: ## builds the module that replays the logs of RELEASE, and checks that it has the recorded bytes; see docs/develop/release.md
@@ -104,7 +108,7 @@ screenshots: ## retakes the screenshots of the merchant's guide; needs Chromium 
 
 lint: conventions lint-plugin ## format, lints, licences
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
-	$(CARGO) clippy --workspace --test upgrade --test planted_bugs --locked -- -D warnings
+	$(CARGO) clippy --workspace --test upgrade --locked -- -D warnings
 
 lint-sealed: ## format and lints of the wrapper of RELEASE; needs the Git history
 	src/state/sealed/build $(RELEASE) lint
@@ -188,8 +192,5 @@ bench-upgrade: ## the upgrade of a node with SIZE SKUs and orders; RELEASED=FILE
 fuzz: ## fuzzes parsers, signatures, the state machine, frames and stored data: `make fuzz SECONDS=5`; needs a C++ compiler
 	SEED=$(SEED) tests/fuzz/run $(SECONDS)
 
-fuzz-build: ## builds the fuzz targets without running them
-	tests/fuzz/run 0
-
 fuzz-corpus: ## recreates the seed corpus from the samples and test vectors
-	$(CARGO) run $(FUZZ) --target-dir $(FUZZ_DIR) --locked --bin seeds
+	$(CARGO) run $(FUZZ) --target-dir $(FUZZ_DIR) --locked --no-default-features --bin seeds

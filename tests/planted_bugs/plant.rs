@@ -23,6 +23,8 @@ use std::thread;
 
 use bugs::{BUGS, Bug, Test};
 
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+
 /// The function that is added to each member with bugs, and that returns true if a bug is active.
 const SWITCH: &str = r#"
 pub(crate) fn planted(number: usize) -> bool {
@@ -51,7 +53,7 @@ fn copy(from: &Path, to: &Path) {
 
 /// Copies the repository to a place where it may be changed, with every bug in it.
 fn workspace() -> PathBuf {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let root = Path::new(ROOT);
     let to = Path::new(env!("CARGO_TARGET_TMPDIR")).join("planted");
     // Files that were moved or deleted since the last run must not stay in the copy.
     let _ = fs::remove_dir_all(&to);
@@ -173,8 +175,18 @@ fn run(workspace: &Path, program: &Path, test: Test, bug: Option<usize>) -> (boo
     (child.wait().unwrap().success(), said)
 }
 
+// The bugs are planted rarely. Without this, the change that moves one of their lines would not learn of it.
+#[test]
+fn each_bug_has_one_place_in_the_source() {
+    for Bug { file, right, .. } in BUGS {
+        let source = fs::read_to_string(Path::new(ROOT).join(file)).expect(file);
+        assert_eq!(source.matches(right).count(), 1, "{file} has changed: {right}");
+    }
+}
+
 // A test that has never failed proves nothing: it may check nothing, or never reach its subject.
 #[test]
+#[ignore = "it builds a copy of the source, which takes minutes: `make test-planted`"]
 fn every_planted_bug_is_caught() {
     let workspace = workspace();
     let programs = build(&workspace);

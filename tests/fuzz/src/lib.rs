@@ -7,7 +7,8 @@
 //! others were written by hand. New inputs are stored in the build directory.
 //!
 //! `make fuzz SECONDS=5` runs all targets. A failing target writes its input to a file and prints the file's name.
-//! `TARGET=<target> <program> <file>` runs that input alone.
+//! `TARGET=<target> <program> <file>` runs that input alone. Add it to the corpus with the fix: `make test-corpus`
+//! replays the corpus without libFuzzer.
 
 mod agreed;
 mod answers;
@@ -29,16 +30,30 @@ mod sound;
 mod texts;
 mod time;
 
+use std::alloc::System;
+
+use cap::Cap;
 pub use cluster::{codec, fuzzing};
+
+/// An allocation above the limit is refused, which ends the process.
+#[global_allocator]
+static MEMORY: Cap<System> = Cap::new(System, usize::MAX);
 
 /// Takes any input, and panics if a guarantee does not hold for it.
 pub type Target = Box<dyn Fn(&[u8])>;
 type Check = fn(&[u8]);
 
+/// Runs a target with one input, under its limit on memory.
+pub fn run(name: &str, target: &Target, input: &[u8]) {
+    let limit = memory_max(name, input.len()).map(|bytes| MEMORY.allocated() + bytes);
+    MEMORY.set_limit(limit.unwrap_or(usize::MAX)).expect("the limit is above the use");
+    target(input);
+    MEMORY.set_limit(usize::MAX).expect("the limit is above the use");
+}
+
 /// The most bytes of memory that a target may use for an input of this length. This applies to targets that must not
 /// allocate memory just because a length in the input claims it.
-#[must_use]
-pub fn memory_max(target: &str, input: usize) -> Option<usize> {
+fn memory_max(target: &str, input: usize) -> Option<usize> {
     // Each byte may become a value of hundreds of bytes, and lists allocate some room in advance.
     const SMALL: usize = 16 << 20;
     let reads = ["backup", "frame", "history", "inbox", "snapshot", "stored"].contains(&target);

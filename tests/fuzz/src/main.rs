@@ -3,16 +3,10 @@
 //! All targets share one program, so that it is linked only once. `../run` builds and runs it.
 #![no_main]
 
-use std::alloc::System;
 use std::cell::OnceCell;
 
-use cap::Cap;
-use fuzz::{Target, memory_max};
+use fuzz::Target;
 use libfuzzer_sys::{fuzz_mutator, fuzz_target, fuzzer_mutate};
-
-/// An allocation above the limit is refused, which ends the process.
-#[global_allocator]
-static MEMORY: Cap<System> = Cap::new(System, usize::MAX);
 
 thread_local! {
     static TARGET: OnceCell<(String, Target)> = const { OnceCell::new() };
@@ -20,10 +14,7 @@ thread_local! {
 
 fuzz_target!(|input: &[u8]| TARGET.with(|target| {
     let (name, target) = target.get_or_init(named);
-    let most = memory_max(name, input.len()).map(|most| MEMORY.allocated() + most);
-    MEMORY.set_limit(most.unwrap_or(usize::MAX)).expect("it is more than there is");
-    target(input);
-    MEMORY.set_limit(usize::MAX).expect("nothing is more");
+    fuzz::run(name, target, input);
 }));
 
 // One change in four is made by bytes, which also breaks the JSON.
