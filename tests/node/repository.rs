@@ -62,7 +62,7 @@ fn no_rule_bypasses_the_owner_of_a_table() {
     found.retain(|path| {
         path.starts_with(&rules) && fs::read_to_string(path).unwrap().contains("unguarded")
     });
-    assert_eq!(found, [rules.join("machine/ownership.rs")]);
+    assert_eq!(found, [rules.join("engine/ownership.rs")]);
 }
 
 /// A path outside the client's table is not compared with the API, and has no types.

@@ -91,28 +91,28 @@ pub(crate) static BUGS: &[Bug] = &[
     },
     Bug {
         breaks: "a restarted node lets go what is held when its time is over",
-        file: "src/state/rules/machine/mod.rs",
+        file: "src/state/rules/machine/load.rs",
         right: "state.holds.insert((reservation.expires, id.clone()));",
         wrong: "",
         caught_by: REPLAY,
     },
     Bug {
         breaks: "a snapshot forgets nothing",
-        file: "src/state/rules/machine/mod.rs",
+        file: "src/state/rules/machine/load.rs",
         right: "data.kits.derive();",
         wrong: "data.kits.derive();\n        data.reloads.clear();",
         caught_by: REPLAY,
     },
     Bug {
         breaks: "a restarted node knows which deliveries it has seen",
-        file: "src/state/rules/machine/mod.rs",
-        right: "QueueLists::of(&data.queue)",
-        wrong: "data.seen = Default::default();\n        QueueLists::of(&data.queue)",
+        file: "src/state/rules/machine/load.rs",
+        right: "let mut state = Self::without_indexes(data);",
+        wrong: "data.seen = Default::default();\n        let mut state = Self::without_indexes(data);",
         caught_by: REPLAY,
     },
     Bug {
         breaks: "the state reads no clock",
-        file: "src/state/rules/machine/owned.rs",
+        file: "src/state/rules/engine/owned.rs",
         right: "*self.now_mut() = now;",
         wrong: "extern crate std;\n            let read = std::time::UNIX_EPOCH.elapsed().unwrap();\n            \
                 *self.now_mut() = now + u64::from(read.subsec_nanos() % 7);",
@@ -134,7 +134,7 @@ pub(crate) static BUGS: &[Bug] = &[
     },
     Bug {
         breaks: "a request is answered once an idempotency key",
-        file: "src/state/rules/stock/request.rs",
+        file: "src/state/rules/engine/once.rs",
         right: "return if response.body == body { response.reply } else { Reply::KeyReused };",
         wrong: "if response.body != body {\n                return Reply::KeyReused;\n            }",
         caught_by: state("scripts::stock::requests"),
@@ -190,9 +190,9 @@ pub(crate) static BUGS: &[Bug] = &[
     },
     Bug {
         breaks: "a sale comes off the share of its channel, and nobody else's",
-        file: "src/state/rules/allocation/shares.rs",
-        right: "-1",
-        wrong: "if kind == MovementKind::Sale { return } else { -1 }",
+        file: "src/state/rules/stock/observing.rs",
+        right: "MovementKind::Grant => -1",
+        wrong: "MovementKind::Grant => if kind == MovementKind::Sale { return } else { -1 }",
         caught_by: state("scripts::allocation::shares"),
     },
     Bug {
@@ -281,7 +281,7 @@ pub(crate) static BUGS: &[Bug] = &[
     },
     Bug {
         breaks: "time that was agreed on does not go back",
-        file: "src/state/rules/steps.rs",
+        file: "src/state/rules/machine/steps.rs",
         right: "stamp.now.max(self.data.now).min(limits::TIME_MAX)",
         wrong: "stamp.now.min(limits::TIME_MAX)",
         caught_by: RULES,
@@ -337,7 +337,7 @@ pub(crate) static BUGS: &[Bug] = &[
     },
     Bug {
         breaks: "a late shipment finds its side of a merge",
-        file: "src/state/rules/skus/sides.rs",
+        file: "src/state/rules/stock/sides.rs",
         right: "side.has_sold(movement.channel, movement.reference.as_deref(), movement.listing)",
         wrong: "false",
         caught_by: COUNTS,

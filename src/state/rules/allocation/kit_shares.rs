@@ -13,11 +13,12 @@ use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::shares::{PendingShares, SharingListing};
+use super::shares::SharingListing;
 use super::turns::{Taker, take_in_turns};
 use super::{Exposures, Mode, Policy};
+use crate::engine::work::PendingShares;
+use crate::engine::{Engine, Work};
 use crate::limits::KITS_OF_SKU_MAX;
-use crate::machine::{Engine, Work};
 use crate::{Amount, Data};
 
 pub(crate) use records::stock::kits::KitUnits;
@@ -98,7 +99,7 @@ impl Data {
                         demand.max.max(enough(policy, listing, weights).unwrap_or(i64::MAX));
                     if !listing.receives_pushes && listing.sources.len() == 1 {
                         demand.retained =
-                            demand.retained.saturating_add(pending.share_of(sku, listing));
+                            demand.retained.saturating_add(listing.share_after(sku, pending));
                     }
                 }
             }

@@ -12,14 +12,16 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `kit_shares`, `turns` | each split kit's part of its components |
-//! | `policy` | finds the policy of a SKU |
 //! | `shares` | each listing's part of a split SKU |
 //! | `sums` | selling from several locations |
 //! | `velocity` | sales rates and lags |
+//! | `preorders`, `backorders` | selling ahead of stock, and at 0 |
 
+mod backorders;
 pub(crate) mod kit_shares;
 mod owned;
 pub mod policy;
+mod preorders;
 pub mod shares;
 pub mod sums;
 mod turns;
@@ -29,15 +31,16 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-pub use crate::allocation::policy::{Mode, Policy};
-use crate::allocation::shares::portion;
-use crate::allocation::sums::{Placements, spread};
-use crate::channel::Channel;
-use crate::ledger::{Level, LevelUnits};
+use records::channel::Channel;
+
+use crate::engine::data::Data;
 use crate::listing::{Listing, ListingKey};
-use crate::machine::data::Data;
-use crate::sync::unshipped::{leave_room, resalable};
-use crate::{Amount, Id, PackedMap, PackedRef};
+use crate::listings::resalable::{leave_room, resalable};
+use crate::{Amount, Id, PackedMap};
+use shares::portion;
+use sums::{Placements, spread};
+
+pub use crate::allocation::policy::{Mode, Policy};
 
 pub use types::policy::matches;
 
@@ -152,22 +155,6 @@ pub(crate) struct TiedUpUnits {
 }
 
 impl Data {
-    /// Units of a SKU that may still be sold at a location. For a kit, the scarcest component decides. Below zero it is
-    /// a shortfall.
-    #[must_use]
-    pub fn available(&self, sku: &str, location: &str) -> i64 {
-        self.scarcest(sku, |part| self.available_part(part, location))
-    }
-
-    /// The available units, with the part of a unit that a component has for its kits.
-    pub(crate) fn available_amount(&self, sku: &str, location: &str) -> Amount {
-        self.spare(sku, location) + self.available(sku, location)
-    }
-
-    pub(crate) fn available_part(&self, part: &str, location: &str) -> Amount {
-        self.spare(part, location) + self.units(part, location).map_or(0, LevelUnits::available)
-    }
-
     /// The units of a SKU that a channel may sell from some locations: the available ones, and pre-orders.
     #[must_use]
     pub fn saleable(&self, sku: &str, channel: &str, sources: &[String]) -> i64 {
@@ -223,55 +210,6 @@ impl Data {
     fn gone_at(&self, part: &str, location: &str, exposures: &mut Exposures) -> Amount {
         let Sum { missing, held, .. } = self.exposed(part, location, exposures);
         missing + held
-    }
-
-    /// Units of a SKU. For a kit, `units_of` its components decide.
-    pub(crate) fn scarcest(&self, sku: &str, mut units_of: impl FnMut(&str) -> Amount) -> i64 {
-        if self.kits.components(sku).is_none() {
-            return units_of(sku).floor();
-        }
-        let parts = self.stocked_parts(sku);
-        parts.iter().map(|(part, each)| units_of(part).div_floor(*each)).min().unwrap_or(0)
-    }
-
-    /// The level of a SKU at a location.
-    #[must_use]
-    pub fn level(&self, sku: &str, location: &str) -> Option<Level> {
-        self.stock.get(sku)?.levels.get(location)
-    }
-
-    fn units(&self, sku: &str, location: &str) -> Option<LevelUnits> {
-        self.stock.get(sku)?.levels.head(location)
-    }
-
-    /// Units of a SKU on hand at a location, sold or not; 0 for a kit.
-    pub(crate) fn on_hand(&self, sku: &str, location: &str) -> i64 {
-        self.units(sku, location).map_or(0, |units| units.on_hand)
-    }
-
-    /// Returns true if a channel shows the stock on hand, as an ERP does.
-    #[must_use]
-    pub fn shows_on_hand(&self, channel: &str) -> bool {
-        self.channels.get(channel).is_some_and(|channel| channel.definition.shows_on_hand())
-    }
-
-    /// Returns true if the listings of a SKU on a channel are read and pushed. An ERP adds up a kit from its components
-    /// by itself.
-    #[must_use]
-    pub fn is_pushed(&self, channel: &str, sku: &str) -> bool {
-        let is_pushed = self.channels.get(channel).is_some_and(|channel| channel.definition.pushes);
-        is_pushed
-            && !(self.shows_on_hand(channel) && self.kits.components(sku).is_some())
-            && !self.takes_no_stock(sku)
-    }
-
-    /// Returns true if a person ever stated how much of a SKU there is at a location. If more was shipped since than
-    /// that, the statement was wrong and does not count.
-    #[must_use]
-    pub fn is_counted(&self, sku: &str, location: &str) -> bool {
-        let is_count = |level: Level| level.is_counted && level.on_hand >= 0;
-        let counted = |part: &str| self.level(part, location).is_some_and(is_count);
-        self.stocked_parts(sku).iter().all(|(part, _)| counted(part))
     }
 
     /// The allocation of a listing, by its [name](ListingKey::name) on the channel; `None` if there is no such listing.
@@ -675,23 +613,16 @@ impl Data {
         places.into_iter().flatten().map(over).fold(in_sums, i64::saturating_add)
     }
 
-    /// The locations that a listing sells from.
-    #[must_use]
-    pub fn sources_of(&self, key: &ListingKey, listing: &PackedRef<'_, Listing>) -> &[String] {
-        let channel = self.channels.get(key.channel());
-        channel.map(|channel| channel.sources_of(&channel.placed(listing))).unwrap_or_default()
-    }
-
-    /// Returns true if the policy of a SKU is `split`.
-    #[must_use]
-    pub fn is_split(&self, sku: &str) -> bool {
-        self.policy_of(sku).is_some_and(|policy| policy.mode == Mode::Split)
-    }
-
-    /// Returns true if a SKU or one of its components is split, so that a raise may wait for a lowering of its listings.
-    #[must_use]
-    pub fn takes_split_stock(&self, sku: &str) -> bool {
-        self.is_split(sku) || self.kits.parts(sku).iter().any(|(part, _)| self.is_split(part))
+    /// The quantity of an uncounted listing of an open channel: the one that it shows, or had before a closure.
+    pub(crate) fn own_quantity(&self, sku: &str, sources: &[String], listing: &Listing) -> i64 {
+        let before = |units: i64| self.available_in(sku, sources).saturating_add(units);
+        listing
+            .discrepancy
+            .uncounted_units()
+            .map(before)
+            .or(listing.range.shown())
+            .unwrap_or(0)
+            .max(0)
     }
 }
 

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use crate::Millis;
 use crate::allocation::Policy;
 use crate::allocation::shares::SkuWalk;
-use crate::machine::ownership::{GuardedData, owns};
+use crate::engine::ownership::{GuardedData, owns};
 
 owns! {
     rebalanced_mut => rebalanced: Millis,

@@ -9,16 +9,13 @@
 //! one quantity.
 
 use alloc::collections::BTreeMap;
-use alloc::string::String;
-use alloc::vec::Vec;
+
+use records::stock::Stock;
 
 use crate::allocation::policy::{Each, Preorders, WHOLE_PPM};
 use crate::allocation::sums::narrow;
-use crate::ledger::{Level, MovementKind};
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
-use crate::stock::Stock;
-use crate::stock::booking::NewMovement;
+use crate::engine::data::Data;
+use crate::ledger::Level;
 use crate::{Amount, Id};
 
 impl Data {
@@ -55,7 +52,7 @@ impl Data {
 
     /// The units of a stocked SKU that a channel may sell at one of its locations; `None` stands for all channels. A fixed
     /// number of pre-orders counts at the first location of a listing.
-    pub(crate) fn saleable_at(
+    pub(super) fn saleable_at(
         &self,
         part: &str,
         channel: Option<&str>,
@@ -102,54 +99,5 @@ impl Data {
         let waiting =
             owing.map(|(at, level)| (at, self.cover(sku, Some(&level)).min(-level.available())));
         waiting.filter(|(_, units)| *units > 0).collect()
-    }
-
-    /// Returns true if goods that arrive at one location are no longer expected at another. Otherwise a transfer, pre-orders, or a
-    /// sum of both locations, would count them twice.
-    pub(crate) fn arrives_for(
-        &self,
-        reference: &str,
-        sku: &str,
-        location: &str,
-        other: &str,
-    ) -> bool {
-        let has_both = |sum: &[String]| {
-            [location, other].iter().all(|at| sum.iter().any(|location| location == at))
-        };
-        location != other
-            && (self.preorders(sku).is_some()
-                || self.sums().any(has_both)
-                || self.may_be_transferred(reference, sku))
-    }
-}
-
-impl Engine {
-    /// Takes the units of a receipt that its location did not expect off the incoming ones of its reference elsewhere.
-    pub(crate) fn arrive_elsewhere(&mut self, work: &mut Work, receipt: &NewMovement<'_>) {
-        let NewMovement { sku, location, .. } = *receipt;
-        let reference = receipt.reference.as_deref().filter(|reference| !reference.is_empty());
-        let (Some(reference), Some(stock)) = (reference, self.data.stock.get(sku)) else { return };
-        let mut rest =
-            receipt.quantity - work.effects.movements.last().map_or(0, |last| last.arrived);
-        let others = stock
-            .levels
-            .packed()
-            .filter(|(at, _)| self.data.arrives_for(reference, sku, location, at));
-        let expected =
-            others.filter_map(|(at, level)| Some((at, *level.get().incoming.get(reference)?)));
-        for (other, expected) in expected.collect::<Vec<_>>() {
-            let units = expected.min(rest);
-            let movement = NewMovement {
-                kind: MovementKind::Incoming,
-                quantity: -units,
-                location: &other,
-                reference: receipt.reference.clone(),
-                reason: Some("they have arrived at another location"),
-                ..*receipt
-            };
-            if units > 0 && self.write_lines(work, &movement).is_ok() {
-                rest -= units;
-            }
-        }
     }
 }

@@ -13,18 +13,17 @@
 //! A move never takes units that may have been sold already. Moving a share does not raise a listing by itself: a raise
 //! waits until the listing that gave up units has confirmed that it shows less ([`listing`](crate::listing)).
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::allocation::policy::{LOW_DEFAULT_PPM, Ppm, WHOLE_PPM, Weights};
 use crate::allocation::sums::{Supplies, fair_parts, fitted, narrow, supplies};
 use crate::allocation::{Exposures, Mode, Policy};
-use crate::ledger::MovementKind;
+use crate::engine::data::Data;
+use crate::engine::work::PendingShares;
+use crate::engine::{Engine, Work};
 use crate::listing::{ListingId, ListingKey, sku_of};
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
-use crate::stock::booking::NewMovement;
 use crate::{Id, Reply, limits};
 
 pub use records::allocation::SkuWalk;
@@ -55,27 +54,10 @@ pub(crate) struct SharingListing<'a> {
     pub(super) receives_pushes: bool,
 }
 
-/// Changes of shares that follow from a command, besides the usual division of available units.
-#[derive(Debug, Default)]
-pub(crate) struct PendingShares {
-    /// The change in available units that each listing caused itself, by SKU and listing: below zero for a sale. It is
-    /// booked on the listing's own share.
-    own: BTreeMap<(Id, ListingKey), i64>,
-    /// SKUs whose shares are brought to their targets.
-    pub(crate) full: BTreeSet<Id>,
-}
-
-impl PendingShares {
-    /// A listing's share after its own changes.
-    pub(super) fn share_of(&self, sku: &str, listing: &SharingListing<'_>) -> i64 {
-        let own = self.own.get(&(sku.into(), listing.key.clone()));
-        listing.allocated.saturating_add(own.copied().unwrap_or(0)).max(0)
-    }
-
-    /// Books a change of free units on the share of the listing that caused it.
-    pub(crate) fn charge(&mut self, sku: &Id, key: &ListingKey, units: i64) {
-        let own = self.own.entry((sku.clone(), key.clone())).or_default();
-        *own = own.saturating_add(units);
+impl SharingListing<'_> {
+    /// Its share after its own changes.
+    pub(super) fn share_after(&self, sku: &str, pending: &PendingShares) -> i64 {
+        self.allocated.saturating_add(pending.own_change(sku, &self.key)).max(0)
     }
 }
 
@@ -148,41 +130,6 @@ impl Data {
 }
 
 impl Engine {
-    /// Notes how a movement changes shares.
-    pub(crate) fn record_share(&self, work: &mut Work, movement: &NewMovement<'_>) {
-        let NewMovement { kind, channel, .. } = *movement;
-        let sign = match kind {
-            MovementKind::Sale | MovementKind::Hold | MovementKind::Grant => -1,
-            MovementKind::Cancellation
-            | MovementKind::Return
-            | MovementKind::Release
-            | MovementKind::Surrender => 1,
-            MovementKind::Receipt => {
-                for (sku, _) in movement.moves() {
-                    work.shares.full.insert(sku.into());
-                }
-                return;
-            }
-            _ => return,
-        };
-        let sells = |name: &&str| {
-            let channel = self.data.channels.get(*name);
-            channel.is_some_and(|channel| !channel.definition.shows_on_hand())
-        };
-        let Some(channel) = channel.filter(sells) else { return };
-        let kit = (!movement.parts.is_empty()).then_some((movement.sku, movement.quantity));
-        for (sku, units) in movement.moves().chain(kit) {
-            // If several listings may have sold it, the first one is charged. The next rebalance evens that out.
-            let site = movement.site.unwrap_or(movement.location);
-            let Some(ListingId { key, sku }) =
-                self.meant(channel, sku, site, movement.listing).into_iter().next()
-            else {
-                continue;
-            };
-            work.shares.charge(&sku, &key, sign * units);
-        }
-    }
-
     /// Makes the shares of a SKU add up to its free units.
     pub(crate) fn share_out(&mut self, work: &mut Work, sku: &str) {
         let policy = self.data.policy_of(sku).filter(|p| p.mode == Mode::Split);
@@ -196,8 +143,8 @@ impl Engine {
         for mut parts in self.data.sharing(sku, policy) {
             let before: Vec<i64> = parts.iter().map(|part| part.allocated).collect();
             for part in &mut parts {
-                let own = work.shares.own.remove(&(sku.into(), part.key.clone()));
-                part.allocated = part.allocated.saturating_add(own.unwrap_or(0)).max(0);
+                let own = work.shares.take_own_change(sku, &part.key);
+                part.allocated = part.allocated.saturating_add(own).max(0);
             }
             let supplies = self.data.supplies_of(sku, &parts);
             if have_same_locations(&parts) {
@@ -290,22 +237,6 @@ impl Engine {
         }
         self.stock_mut(sku).overlap = now;
         self.overlaps.change(before, now);
-    }
-}
-
-/// SKUs and units that may be oversold at the moment.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Overlaps {
-    /// SKUs of which more may still be sold than is available.
-    pub skus: u64,
-    /// Units that may be sold beyond what is available.
-    pub units: i64,
-}
-
-impl Overlaps {
-    pub(crate) fn change(&mut self, before: i64, now: i64) {
-        self.skus = self.skus + u64::from(now > 0) - u64::from(before > 0);
-        self.units = self.units.saturating_add(now - before);
     }
 }
 

@@ -8,9 +8,10 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
+use records::stock::kits::Parts;
+
 use super::sums::narrow;
 use crate::Amount;
-use crate::stock::kits::Parts;
 
 /// The time between two turns for a size and a weight of 1. All weights up to 8 divide it.
 const INTERVAL: i128 = 840;

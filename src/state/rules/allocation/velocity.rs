@@ -8,8 +8,8 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use crate::engine::{Engine, Work};
 use crate::listing::ListingId;
-use crate::machine::{Engine, Work};
 use crate::{Millis, NodeId, Reply, limits};
 
 pub use records::allocation::{Lag, Measured, SalesVelocity};

@@ -14,12 +14,11 @@ use super::{Defect, Finding, Obstacle, Uncontrolled};
 use crate::allocation::shares::{have_same_locations, targets_in};
 use crate::allocation::sums::fitted;
 use crate::allocation::{Exposures, Mode, RaiseLimit};
-use crate::command::ListingSpec;
 use crate::limits::LISTED_WITHIN_MS;
 use crate::links::catalogue::{CatalogueItem, LinkState, Presence, Tracking};
-use crate::links::names::NameSource;
 use crate::listing::{Listing, ListingKey};
-use crate::sync::unshipped::{leave_room, resalable};
+use crate::listings::resalable::{leave_room, resalable};
+use crate::names::NameSource;
 use crate::{Data, Engine, Id, Millis};
 
 /// A split kit or component may lack room for its share: in a sum, or beside a related SKU that is not split. It is then right with
@@ -185,16 +184,6 @@ impl Data {
                     || waiting.edits().any(|one| evaluated.contains(&one.since))
             })
         })
-    }
-
-    /// The linked listings that set the quantity of a listed item, with their names.
-    #[must_use]
-    pub fn linked_listings(&self, channel: &str, item: &ListingSpec) -> Vec<(Id, Listing)> {
-        let Some(name) = self.names.firm(channel, &item.id) else { return Vec::new() };
-        let all = self
-            .listed_on(channel, &name.sku)
-            .map(|(key, listing)| (key.name(&name.sku), listing.get()));
-        all.filter(|(_, listing)| listing.spec.ids().any(|id| id == item.id)).collect()
     }
 }
 

@@ -2,8 +2,9 @@
 
 use alloc::vec::Vec;
 
+use records::changes::feeds::{FeedSource, StockFeed};
+
 use super::Deviation;
-use crate::changes::{FeedSource, StockFeed};
 use crate::ledger::Level;
 use crate::listing::ListingId;
 use crate::locations::Manager;

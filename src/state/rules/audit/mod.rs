@@ -16,9 +16,10 @@ mod owned;
 use alloc::sync::Arc;
 
 use crate::Reply;
+use crate::engine::{Engine, Work};
 use crate::limits::{AUDIT_BATCH_MAX, FINDINGS_MAX};
 use crate::listing::ListingId;
-use crate::machine::{Engine, Work};
+
 pub use listings::TargetRange;
 pub use records::audit::finding::{
     Defect, Deviation, Finding, FindingSubject, Obstacle, Uncontrolled,

@@ -14,7 +14,7 @@ use crate::limits::{CLOCKS_APART_MS, ORDER_KEEP_MS, QUANTITY_MAX, RESERVATION_TT
 use crate::listing::ListingId;
 use crate::order::{LineImage, Order, OrderId, OrderLine, OrderTraits};
 use crate::sync::held::UnpaidOrder;
-use crate::{Amount, Data, Engine, Id, Millis};
+use crate::{Engine, Id, Millis};
 
 /// Lets a listed fact replace what an order has. Unlike the intake, it wins against a stored image of the same version.
 fn overlay(order: &mut Order, fact: &Fact, now: Millis) {
@@ -182,26 +182,5 @@ impl Engine {
             ..Finding::new(defect, data.now)
         };
         Some((FindingSubject::Order(id.into()), finding))
-    }
-}
-
-impl Data {
-    /// The units that some orders commit, by SKU and location. A *rank* is the hash of an order's
-    /// id.
-    #[must_use]
-    pub fn ordered_units(&self, ranks: &[u64]) -> BTreeMap<(Id, Id), Amount> {
-        let mut sums = BTreeMap::<(Id, Id), Amount>::new();
-        for (_, order) in ranks.iter().filter_map(|rank| self.orders.entries().at_rank(*rank)) {
-            let mut order = order.get();
-            self.names.renames.follow_order(&mut order);
-            for (id, line) in &order.lines {
-                for (location, units) in line.committed_at(order.places.get(id)) {
-                    for (sku, each) in line.takes() {
-                        *sums.entry((sku.into(), Id::from(&location))).or_default() += each * units;
-                    }
-                }
-            }
-        }
-        sums
     }
 }

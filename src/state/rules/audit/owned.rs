@@ -2,7 +2,7 @@
 
 use crate::Millis;
 use crate::audit::Audits;
-use crate::machine::ownership::{GuardedData, owns};
+use crate::engine::ownership::{GuardedData, owns};
 
 owns! {
     audits_mut => audits: Audits,

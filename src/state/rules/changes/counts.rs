@@ -7,18 +7,17 @@
 //! The node that proposes a count adds the movements recorded since the time of counting, because
 //! only the node has the history. `stock::on_hand` handles movements that are reported later.
 
-use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::undo::UndoRow;
 use crate::MovementOutcome;
+use crate::engine::data::Data;
+use crate::engine::{Engine, Work};
 use crate::ledger::{
     Level, LevelCount, Movement, MovementKind, MovementRejection, RetainedCount, SkuAt,
 };
 use crate::listing::Evidence;
 use crate::locations::Manager;
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
 
 pub use records::changes::undo::{CountedLevel, later_than};
@@ -26,7 +25,6 @@ pub use records::changes::undo::{CountedLevel, later_than};
 /// The reasons of the adjustment to a count, of its undo, and of the one that takes an earlier movement back.
 const COUNTED: &str = "import";
 pub(super) const COUNT_UNDONE: &str = "undo of an import";
-pub(crate) const WAS_COUNTED: &str = "the last count has this movement already";
 
 /// Returns true if a movement sets a level to a count of a change, or undoes that. No goods moved.
 #[must_use]
@@ -36,11 +34,6 @@ pub fn is_count(movement: &Movement) -> bool {
 }
 
 impl Data {
-    /// The name of the feed that sent a change, if any.
-    pub(crate) fn feed_of(&self, change: u64) -> Option<&String> {
-        self.changes.by_id.get(&change)?.header.feed.as_ref()
-    }
-
     /// The position of a change's count among those of its level. `row` is the SKU at the index of that change.
     fn position(&self, counts: &[RetainedCount], row: &SkuAt) -> Option<usize> {
         counts.iter().position(|retained| {

@@ -3,9 +3,9 @@
 //! The answers of one command form one *change*: a set of movements that are undone together. Its id is the command's log index.
 
 use super::{ChangeHeader, ChangeKind};
+use crate::engine::{Engine, Work};
 use crate::ledger::Movement;
 use crate::listing::ListingId;
-use crate::machine::{Engine, Work};
 
 /// The most edits that the summary of a change names.
 const NAMED_EDITS_MAX: u64 = 5;

@@ -9,11 +9,11 @@
 use alloc::string::String;
 use alloc::sync::Arc;
 
+use records::notices::NoticeEvent;
+
 use super::Changes;
+use crate::engine::{Engine, Work, shortened};
 use crate::limits::FEEDS_MAX;
-use crate::machine::{Engine, Work};
-use crate::notices::NoticeEvent;
-use crate::sync::owners::shortened;
 use crate::{Millis, Reply};
 
 pub use records::changes::feeds::{

@@ -7,19 +7,19 @@ use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use records::changes::listings::SkuListing;
+
 use super::undo::UndoRow;
 use crate::command::{ListingSpec, SkuSettings};
+use crate::engine::data::Data;
+use crate::engine::{Engine, Work};
 use crate::links::catalogue::CatalogueRequest;
-use crate::links::names::{ItemId, NameSource};
 use crate::listing::ListingId;
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
+use crate::names::{ItemId, NameSource};
 use crate::{Id, MovementOutcome, Reply};
 
 pub(super) use records::changes::listings::Mapped;
 pub use records::changes::listings::SkuListings;
-
-use records::changes::listings::SkuListing;
 
 impl Data {
     /// The reason why a row cannot be undone, if its listings were changed again.

@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use super::ChangeRows;
 use super::undo::UndoRow;
 use crate::channel::Definition;
-use crate::machine::{Engine, Work};
+use crate::engine::{Engine, Work};
 use crate::{MovementOutcome, Packed, Reply};
 
 pub use records::changes::live::{PreviousQuantity, QuantityMeaning};

@@ -9,51 +9,24 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use super::sides::{MergeSide, merged_counts};
-use super::{PreviousSku, SkuTexts, TextSource};
+use records::skus::sides::MergeSide;
+
 use crate::allocation::Mode;
-use crate::ledger::{Level, Movement, MovementKind};
+use crate::engine::dues::IndexEntries;
+use crate::engine::order_index::OrderSet;
+use crate::engine::{Engine, Work};
 use crate::limits::{LISTINGS_ON_CHANNEL_MAX, NAME_LEN_MAX, RENAMES_MAX};
-use crate::links::names::trimmed;
 use crate::listing::{Listing, ListingId, ListingKey};
-use crate::machine::{Engine, Work};
-use crate::order::OrderSet;
+use crate::names::trimmed;
+use crate::skus::renames::CAUSE;
+use crate::skus::{PreviousSku, SkuMerge, SkuTexts, TextSource};
 use crate::stock::Stock;
 use crate::stock::booking::NewMovement;
 use crate::stock::kits::Kits;
 use crate::stock::reservation::{Reservation, ReservedLine};
-use crate::sync::dues::IndexEntries;
-use crate::{Amount, Data, Id};
-
-pub use records::skus::SkuMerge;
-
-/// The cause of the movements that carry units to another name.
-const CAUSE: &str = "sku:merge";
-
-/// Returns true if a movement carries units to another name of their SKU. Nothing was sold or moved.
-#[must_use]
-pub fn is_of_merge(movement: &Movement) -> bool {
-    movement.cause == CAUSE
-}
-
-/// The movements that add the units of a level (`sign` 1), or take them off (-1): kind, quantity and reference.
-pub(super) fn movements_of(
-    level: &Level,
-    sign: i64,
-) -> impl Iterator<Item = (MovementKind, Amount, Option<&str>)> {
-    use MovementKind::{Adjustment, Cancellation, Hold, Incoming, Release, Sale};
-    let either =
-        |up, down, units: Amount| (if units > 0 { up } else { down }, units.max(-units), None);
-    let here = [
-        (Adjustment, level.exact_on_hand() * sign, None),
-        either(Sale, Cancellation, level.exact_committed() * sign),
-        either(Hold, Release, level.exact_reserved() * sign),
-    ];
-    let incoming = level.incoming.iter().map(move |(reference, units)| {
-        (Incoming, (sign * units).into(), Some(reference.as_str()).filter(|text| !text.is_empty()))
-    });
-    here.into_iter().chain(incoming).filter(|(_, units, _)| *units != 0)
-}
+use crate::stock::sides::merged_counts;
+use crate::stock::stockless::movements_of;
+use crate::{Data, Id};
 
 fn names(reservation: &Reservation, sku: &str) -> bool {
     let has =

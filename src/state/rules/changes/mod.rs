@@ -17,6 +17,7 @@
 //! | `undo` | the opposite of each row |
 //! | `feeds` | sources that send their levels again and again |
 //! | `stocktakes` | counts that a team collects |
+//! | `merge` | renames a SKU, or merges it into another |
 
 mod actions;
 mod counts;
@@ -25,6 +26,7 @@ mod edits;
 mod feeds;
 mod listings;
 mod live;
+mod merge;
 mod owned;
 mod receipts;
 mod settings;
@@ -37,14 +39,15 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use records::notices::NoticeEvent;
+
 use crate::command::MovementRequest;
 use crate::command::reply::RequestOutcome;
+use crate::engine::{Engine, Work};
 use crate::limits::{CHANGE_ROWS_MAX, CHANGES_MAX};
-use crate::machine::{Engine, Work};
-use crate::notices::NoticeEvent;
 use crate::{MovementOutcome, Reply};
+use undo::UndoRow;
 
-pub(crate) use counts::WAS_COUNTED;
 pub use counts::{CountedLevel, is_count, later_than};
 pub use feeds::{
     FeedAttempts, FeedEvent, FeedSettings, FeedSource, HeldFile, HeldLevels, StockFeed,
@@ -53,7 +56,6 @@ pub use listings::SkuListings;
 pub use live::{PreviousQuantity, QuantityMeaning};
 pub use receipts::{Arrival, PurchaseTerms, Receipt, ReceiptLine, ReceivedLine};
 pub use skus::SkuRow;
-use undo::UndoRow;
 
 pub use records::changes::actions::{ActionName, ActionRequest, Permanence};
 pub use records::changes::settings::{ChannelSetting, Setting};

@@ -1,8 +1,8 @@
 //! The tables that `changes` owns, and the changes that other areas may make to them.
 
 use crate::changes::Changes;
+use crate::engine::ownership::{GuardedData, owns};
 use crate::ledger::{Occurrence, SkuAt};
-use crate::machine::ownership::{GuardedData, owns};
 use crate::{Amount, Millis, Stamp};
 
 owns! {

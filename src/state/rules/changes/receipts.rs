@@ -10,18 +10,18 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
+use records::changes::receipts::{ArrivedBatch, IN_ERP, single_key};
+
 use super::undo::UndoRow;
 use crate::MovementOutcome;
+use crate::engine::data::Data;
+use crate::engine::{Engine, Work};
 use crate::ledger::{MovementKind, MovementRejection, Occurrence};
 use crate::limits::{DOCUMENT_LINES_MAX, QUANTITY_MAX, RECEIPT_KEEP_MS};
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
 
 pub(super) use records::changes::receipts::SingleReceipts;
 pub use records::changes::receipts::{Arrival, PurchaseTerms, Receipt, ReceiptLine, ReceivedLine};
-
-use records::changes::receipts::{ArrivedBatch, IN_ERP, single_key};
 
 impl Data {
     /// The goods of a reference. Its lines have the single receipts too.

@@ -12,9 +12,9 @@ use records::changes::settings::{ChangedSetting, ChannelSetting, Setting};
 
 use crate::channel::Definition;
 use crate::command::SkuSettings;
+use crate::engine::{Engine, Work};
 use crate::links::catalogue::{CatalogueRequest, LinkMode};
 use crate::locations::LocationKind;
-use crate::machine::{Engine, Work};
 use crate::{Millis, Reply};
 
 impl Engine {

@@ -7,16 +7,16 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use records::changes::skus::{SkuNumbers, SkuSnapshot};
+
 use super::undo::UndoRow;
 use crate::command::SkuSettings;
-use crate::machine::{Engine, Work};
+use crate::engine::{Engine, Work};
 use crate::skus::SkuEdit;
 use crate::{Data, MovementOutcome, Reply};
 
 pub(super) use records::changes::skus::Edited;
 pub use records::changes::skus::SkuRow;
-
-use records::changes::skus::{SkuNumbers, SkuSnapshot};
 
 fn numbers_of(data: &Data, sku: &str) -> SkuNumbers {
     let margins = data.stock.get(sku).map(|stock| stock.margins.get()).unwrap_or_default();

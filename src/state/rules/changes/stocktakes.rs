@@ -8,12 +8,12 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::ChangeHeader;
+use crate::engine::data::Data;
+use crate::engine::{Engine, Work};
 use crate::limits::{
     CHANGE_KEEP_MS, CLOCKS_APART_MS, NAME_LEN_MAX, QUANTITY_MAX, STOCKTAKE_BATCH_MAX,
     STOCKTAKE_LINES_MAX, STOCKTAKES_MAX,
 };
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
 use crate::{Id, Millis, Reply};
 
 pub use records::changes::stocktakes::{

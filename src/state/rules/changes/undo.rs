@@ -12,14 +12,15 @@ use alloc::vec::Vec;
 
 use records::changes::actions::TakenReturn;
 
-use super::counts::{COUNT_UNDONE, WAS_COUNTED};
+use super::counts::COUNT_UNDONE;
 use super::{ChangeKind, Receipt, Undo};
+use crate::engine::order_index::OrderSet;
+use crate::engine::{Engine, Work};
 use crate::ledger::{MovementKind, Occurrence, SkuAt};
 use crate::limits::UNDONE_PER_COMMAND_MAX;
-use crate::machine::{Engine, Work};
-use crate::order::OrderSet;
 use crate::skus::SkuMerge;
 use crate::stock::booking::NewMovement;
+use crate::stock::on_hand::WAS_COUNTED;
 use crate::{Amount, Id, Key, Reply};
 
 pub(super) use records::changes::undo::{Moved, UndoRow};

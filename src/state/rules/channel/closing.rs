@@ -8,29 +8,13 @@
 //! difference from the available units, and shows it again when the channel opens.
 
 use alloc::format;
-use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::listing::{Listing, ListingId};
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
+use crate::engine::{Engine, Work};
+use crate::listing::ListingId;
 use crate::{Millis, Reply};
 
 pub use records::channel::Closure;
-
-impl Data {
-    /// The quantity of an uncounted listing of an open channel: the one that it shows, or had before a closure.
-    pub(crate) fn own_quantity(&self, sku: &str, sources: &[String], listing: &Listing) -> i64 {
-        let before = |units: i64| self.available_in(sku, sources).saturating_add(units);
-        listing
-            .discrepancy
-            .uncounted_units()
-            .map(before)
-            .or(listing.range.shown())
-            .unwrap_or(0)
-            .max(0)
-    }
-}
 
 impl Engine {
     /// Closes a channel, or gives its closure another end.

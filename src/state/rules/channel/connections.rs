@@ -10,13 +10,14 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 
+use records::notices::NoticeEvent;
+
 use super::former_places;
 use crate::Reply;
 use crate::channel::{Definition, Reading};
+use crate::engine::{Engine, Work};
 use crate::limits::CHANNELS_MAX;
 use crate::links::catalogue::{CatalogueRequest, LinkMode};
-use crate::machine::{Engine, Work};
-use crate::notices::NoticeEvent;
 
 pub use records::channel::connections::{
     ChannelWatch, Connection, ConnectionEvent, Connections, Draft, NewConnection, PlaceInFile,

@@ -10,9 +10,9 @@ use alloc::vec::Vec;
 use crate::channel::Channel;
 use crate::channel::connections::PlaceInFile;
 use crate::command::ListingSpec;
-use crate::links::names::NameSource;
+use crate::engine::{Engine, Work};
 use crate::listing::ListingId;
-use crate::machine::{Engine, Work};
+use crate::names::NameSource;
 
 const PLACE_KEY: &str = "location_id";
 

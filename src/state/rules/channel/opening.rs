@@ -6,46 +6,10 @@
 
 use crate::channel::Channel;
 use crate::channel::connections::Stage;
+use crate::engine::{Engine, Work};
 use crate::ledger::MovementKind;
-use crate::limits::{BACKLOG_LEVELS_MAX, LATE_MS};
-use crate::machine::{Engine, Work};
+use crate::limits::BACKLOG_LEVELS_MAX;
 use crate::stock::booking::NewMovement;
-use crate::{Amount, Data, Millis};
-
-impl Data {
-    /// Returns true for a connected shop that has not gone live. Its listings take no share, and hold no units.
-    #[must_use]
-    pub fn is_on_trial(&self, name: &str) -> bool {
-        self.connections.by_channel.contains_key(name)
-            && self.channels.get(name).is_some_and(|channel| {
-                channel.definition.shadow && channel.pushed.is_none() && channel.leaving.is_none()
-            })
-    }
-
-    /// When a shop was connected, while its opening count is to be chosen.
-    fn connecting_since(&self, name: &str) -> Option<Millis> {
-        let is_connecting = self.connections.stage(name) < Stage::Done && self.is_on_trial(name);
-        is_connecting.then(|| self.channels.get(name)).flatten().map(|channel| channel.since)
-    }
-
-    /// The committed units of a level that stay on sale until an opening count is chosen.
-    #[must_use]
-    pub fn backlog(&self, sku: &str, location: &str) -> Amount {
-        let all = self.connections.by_channel.iter();
-        let all = all
-            .filter(|(name, connection)| !connection.backlog.is_empty() && self.is_on_trial(name));
-        all.filter_map(|(_, connection)| connection.backlog.get(&(sku.into(), location.into())))
-            .copied()
-            .sum()
-    }
-
-    /// The least [`Order::since`](crate::order::Order::since) of an order that is first seen with this version. While a shop is being connected, no
-    /// allowance is made for its clock: the opening count follows.
-    pub(crate) fn history_ends(&self, channel: &str, version: Millis) -> Millis {
-        let since = self.connecting_since(channel).filter(|_| !self.shows_on_hand(channel));
-        since.map_or(0, |since| since.min(version.saturating_add(1)) + LATE_MS)
-    }
-}
 
 impl Engine {
     /// Ends the last stage of a connection. `change` is set if the shop gave the opening count.

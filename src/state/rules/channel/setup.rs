@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 
 use crate::allocation::Policy;
 use crate::channel::{Channel, Definition};
-use crate::machine::{Engine, Work};
+use crate::engine::{Engine, Work};
 use crate::{Reply, limits};
 
 impl Engine {

@@ -9,14 +9,14 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::{CatalogueEntry, Hindrance, LinkState, Presence};
+use records::links::catalogue::entry::{CatalogueEntry, Hindrance, LinkState, Presence, Tie};
+use records::links::names::ItemId;
+use types::text::composed;
+
 use crate::collections::buckets::{hash_of, rank_of};
 use crate::collections::ranks::{Member, RankIndex};
-use crate::links::names::{ItemId, composed};
-use crate::machine::Engine;
+use crate::engine::Engine;
 use crate::{Data, Id, Packed, limits};
-
-use records::links::catalogue::entry::Tie;
 
 /// A set of entries that the index lists. Of two texts, the first is the channel.
 #[derive(Clone, Copy, Debug)]
@@ -77,7 +77,7 @@ pub(crate) struct CatalogueIndex {
     /// Hashes of [loose] spellings, each with the ranks of its SKUs. SKUs that are gone may stay.
     spellings: RankIndex,
     /// Ids whose names the current command has changed. Empty between commands.
-    pub(super) renamed: BTreeSet<ItemId>,
+    pub(crate) renamed: BTreeSet<ItemId>,
 }
 
 /// A SKU without letter case, spaces, and zeros at the start of its numbers.
@@ -151,7 +151,7 @@ impl CatalogueIndex {
         self.spellings.insert(spelling(sku));
     }
 
-    fn change(
+    pub(crate) fn change(
         &mut self,
         key: &ItemId,
         before: Option<&CatalogueEntry>,
@@ -196,7 +196,7 @@ impl Engine {
     }
 
     /// The first few entries of a set, without the one that is asked about.
-    pub(super) fn others_in(&self, set: EntrySet<'_>, own: &ItemId) -> Vec<CatalogueEntry> {
+    pub(crate) fn others_in(&self, set: EntrySet<'_>, own: &ItemId) -> Vec<CatalogueEntry> {
         let (entries, own) = (&self.data.catalogues.entries, rank_of(own));
         let others = self.catalogue.sets.ranks(set.hash(), None).filter(|rank| *rank != own);
         let others = others.take(limits::SAME_TEXT_MAX).filter_map(|rank| entries.at_rank(rank));
@@ -212,23 +212,9 @@ impl Engine {
     }
 
     /// The SKUs that are spelt like a text, apart from letter case, spaces and leading zeros.
-    pub(super) fn skus_spelt_like(&self, text: &str) -> impl Iterator<Item = &Id> + use<'_> {
+    pub(crate) fn skus_spelt_like(&self, text: &str) -> impl Iterator<Item = &Id> + use<'_> {
         let ranks = self.catalogue.spellings.ranks(hash_of(&loose(text)), None);
         ranks.filter_map(|rank| Some(self.data.stock.at_rank(rank)?.0))
-    }
-
-    /// Stores or removes an entry.
-    pub(super) fn put_entry(&mut self, key: &ItemId, entry: Option<&CatalogueEntry>) {
-        let entries = &mut self.data.catalogues_mut().entries;
-        let (before, after) = (entries.get(key).cloned(), entry.map(Packed::new));
-        if before == after {
-            return;
-        }
-        match after {
-            Some(after) => entries.insert(key.clone(), after),
-            None => entries.remove(key),
-        };
-        self.catalogue.change(key, before.as_ref().map(Packed::get).as_ref(), entry);
     }
 }
 

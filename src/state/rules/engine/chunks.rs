@@ -5,15 +5,15 @@ use alloc::vec::Vec;
 use core::hash::Hash;
 use core::mem::take;
 
+use records::links::catalogue::entry::CatalogueEntry;
+use records::links::names::{ItemId, NamedSku};
+use records::machine::summaries::Summary;
+use records::order::{Order, OrderId};
+use records::stock::Stock;
 use serde::{Deserialize, Serialize};
 
 use crate::collections::buckets::Buckets;
 use crate::collections::dedup::Seen;
-use crate::links::catalogue::CatalogueEntry;
-use crate::links::names::{ItemId, NamedSku};
-use crate::machine::summaries::Summary;
-use crate::order::{Order, OrderId};
-use crate::stock::Stock;
 use crate::{Data, Id, Key, Packed};
 
 /// One bucket of a large map.

@@ -3,8 +3,8 @@
 
 use alloc::collections::BTreeMap;
 
-use crate::listing::{Class, Listing, ListingId};
-use crate::sync::DueListings;
+use crate::engine::due_listings::DueListings;
+use crate::listing::{Class, Listing, ListingId, WaitReason};
 use crate::{Id, Millis, limits};
 
 /// The indexes and counts of all channels.
@@ -110,7 +110,7 @@ impl IndexEntries {
             due: stale.map(|stale| stale.deadline),
             urgent: urgent.map(|stale| stale.deadline),
             wakes: listing.wakes_at(),
-            waiting: listing.wait_reason().map(super::waiting::rank),
+            waiting: listing.wait_reason().map(rank),
             in_flight: listing.push.in_flight().map(|push| push.stale.deadline),
             failed: listing.push.error().map(|_| listing.push.failed_at()),
             retries: listing.retries_at(),
@@ -122,5 +122,15 @@ impl IndexEntries {
             held: (listing.held() + listing.range.drafts()).min(limits::QUANTITY_MAX),
             removing: listing.removing,
         }
+    }
+}
+
+/// The position of a listing in the index of waiting units. Listings that a poll can help come first.
+pub(crate) const fn rank(reason: WaitReason) -> u64 {
+    match reason {
+        WaitReason::OrdersUnread => 0,
+        WaitReason::PollAwaited => 1,
+        WaitReason::PossibleSale => 2,
+        WaitReason::ReportedSale | WaitReason::Transferred => 3,
     }
 }

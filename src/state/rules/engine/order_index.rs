@@ -8,7 +8,9 @@
 
 use alloc::collections::BTreeSet;
 
-use super::{DrawnUnits, Order, OrderId};
+use records::order::drawn::DrawnUnits;
+use records::order::{Order, OrderId};
+
 use crate::Packed;
 use crate::collections::buckets::{Buckets, hash_of, rank_of};
 use crate::collections::ranks::{Member, RankIndex};

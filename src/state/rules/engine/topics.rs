@@ -1,10 +1,11 @@
-//! Connects the [queue](crate::queue) to the machine: idempotency keys, and message bodies as [`Effects`](crate::Effects).
+//! Connects the [queue] to the engine: idempotency keys, and message bodies as [`Effects`](crate::Effects).
 
 use alloc::vec::Vec;
 
-use super::answers::{RequestKind, StoredResponse};
-use super::{Engine, Work};
+use records::machine::answers::{RequestKind, StoredResponse};
+
 use crate::command::reply::{BodyToKeep, RequestOutcome, StoredContent};
+use crate::engine::{Engine, Work};
 use crate::queue::QueueWork;
 use crate::queue::repeat::GrantedLeases;
 use crate::queue::request::{

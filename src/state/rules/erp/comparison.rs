@@ -15,16 +15,16 @@
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use records::channel::Channel;
+use records::notices::NoticeEvent;
 use types::erp::OnHand;
 
 use super::ErpChannel;
-use crate::channel::Channel;
+use crate::engine::data::Data;
+use crate::engine::{Engine, Work};
 use crate::ledger::{Comparison, Level, LevelCount, MovementKind};
 use crate::limits::{COUNT_POLLS_MS, LEVEL_MAX};
 use crate::listing::{Evidence, ListingId, ListingKey};
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
-use crate::notices::NoticeEvent;
 use crate::stock::booking::NewMovement;
 use crate::{Amount, Id, Millis, Reply};
 
@@ -36,13 +36,6 @@ impl Data {
     pub(crate) fn is_comparable(&self, channel: &str, listing: &str, sku: &str) -> bool {
         self.kits.components(sku).is_none()
             && self.listed_on(channel, sku).all(|(_, entry)| entry.get().spec.id == listing)
-    }
-
-    /// Returns true if a listing of an ERP is not pushed, because a person must decide on its difference first.
-    pub(crate) fn is_disputed(&self, channel: &str, sku: &str, location: &str) -> bool {
-        let level = self.level(sku, location);
-        let compared = level.as_ref().and_then(|level| level.compared_with(channel));
-        compared.is_some_and(|compared| compared.is_disputed)
     }
 }
 

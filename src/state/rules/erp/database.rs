@@ -13,27 +13,11 @@ use alloc::vec::Vec;
 use types::erp::{DatabaseEvent, DatabaseStage, RecordMarks};
 
 use super::{DeliveryLine, OrderDelivery};
-use crate::machine::Engine;
-use crate::machine::data::Data;
+use crate::engine::Engine;
 use crate::order::OrderId;
-use crate::{Amount, Id, Millis, Reply};
+use crate::{Amount, Millis, Reply};
 
 pub use records::erp::database::ErpDatabase;
-
-impl Data {
-    /// When a channel was last resynchronised; 0 if never.
-    pub(crate) fn resynced(&self, channel: &str) -> Millis {
-        self.channels.get(channel).map_or(0, |channel| channel.erp.database.resynced)
-    }
-
-    /// The key under which the id of a reported movement is remembered.
-    pub(crate) fn movement_key(&self, channel: &str, id: &str) -> (Id, Id) {
-        match self.resynced(channel) {
-            0 => (channel.into(), id.into()),
-            at => (channel.into(), alloc::format!("{id}@{at}").into()),
-        }
-    }
-}
 
 impl Engine {
     /// Has the next polls count the stock that the ledger never counted.

@@ -15,11 +15,11 @@ use types::erp::{DeliveryLine, DeliveryReport, OrderDelivery};
 use super::ErpOrigin;
 use crate::Amount;
 use crate::allocation::sums::is_sum;
-use crate::machine::Engine;
-use crate::machine::data::Data;
-use crate::order::{LinePlaces, LineUnits, Order, OrderId, OrderLine, OrderSet};
+use crate::engine::data::Data;
+use crate::engine::order_index::OrderSet;
+use crate::engine::{Engine, shortened};
+use crate::order::{LinePlaces, LineUnits, Order, OrderId, OrderLine};
 use crate::stock::kits::Parts;
-use crate::sync::owners::shortened;
 
 /// Divides the wanted and the shipped units of a line among locations. A line at a *sum*, several
 /// locations shown as one, has none until its units are assigned to locations.

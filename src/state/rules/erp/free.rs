@@ -13,11 +13,13 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use records::channel::connections::Stage;
+
 use super::{FreeStock, OnHand, OpenMove};
-use crate::channel::connections::Stage;
+use crate::engine::order_index::OrderSet;
+use crate::engine::{Engine, Work};
 use crate::ledger::{Comparison, ErpLevel, MovementKind};
-use crate::machine::{Engine, Work};
-use crate::order::{Order, OrderSet};
+use crate::order::Order;
 use crate::stock::booking::NewMovement;
 use crate::{Amount, Id, Millis};
 

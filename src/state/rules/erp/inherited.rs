@@ -12,10 +12,11 @@ use super::DeliveryLine;
 use super::delivery::sum;
 use super::pending::unbooked;
 use crate::Amount;
+use crate::engine::Engine;
+use crate::engine::data::Data;
+use crate::engine::order_index::{OrderIndex, OrderSet};
 use crate::ledger::{Comparison, Level};
-use crate::machine::Engine;
-use crate::machine::data::Data;
-use crate::order::{Order, OrderId, OrderIndex, OrderSet};
+use crate::order::{Order, OrderId};
 
 /// The pending shipments of a level, by the order that keeps each.
 pub(super) type Inherited = BTreeMap<OrderId, PendingShipment>;

@@ -16,15 +16,16 @@
 
 use alloc::string::String;
 
+use records::channel::Channel;
+use records::channel::connections::Stage;
+
 use super::OnHand;
 use super::inherited::{Inherited, inherit};
-use crate::channel::Channel;
-use crate::channel::connections::Stage;
+use crate::engine::data::Data;
+use crate::engine::{Engine, Work};
 use crate::ledger::{Comparison, ErpLevel, Level, LevelCount, MovementKind};
 use crate::limits::{DRIFTS_MAX, HOUR_MS, LEVEL_MAX};
 use crate::listing::{Evidence, ListingId, ListingKey};
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
 use crate::{Amount, Id, Millis};
 

@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use super::delivery::{requested_by, sum};
 use super::{DeliveryLine, ErpOrigin};
 use crate::Amount;
-use crate::machine::Engine;
+use crate::engine::Engine;
 use crate::order::{Order, OrderId, OrderLine};
 
 pub use records::erp::one_sided::{OneSided, OneSidedUnits};

@@ -11,8 +11,8 @@ use alloc::vec::Vec;
 use types::erp::{ErpImage, ErpOrigin, LineLocation, OrderMove};
 
 use crate::command::{StockMove, Text};
+use crate::engine::{Engine, Work};
 use crate::limits;
-use crate::machine::{Engine, Work};
 use crate::order::{LineImage, Order, OrderId, OrderTraits, Removal};
 
 impl Engine {

@@ -9,9 +9,9 @@ use alloc::vec::Vec;
 
 use records::erp::master::PendingShipment;
 
+use crate::engine::Engine;
 use crate::ledger::{Comparison, MovementKind};
 use crate::limits::DAY_MS;
-use crate::machine::Engine;
 use crate::order::{Order, OrderId, OrderLine, OrderSet};
 use crate::stock::booking::NewMovement;
 use crate::{Amount, Id, Millis};

@@ -7,9 +7,9 @@
 use alloc::string::String;
 
 use crate::Data;
+use crate::engine::{Engine, Work};
 use crate::limits::DISTINCT_NUMBER_LEN;
 use crate::links::catalogue::ShopMatch;
-use crate::machine::{Engine, Work};
 use crate::order::{Order, OrderId};
 
 pub(super) use records::order::identity::Likeness;

@@ -11,8 +11,8 @@ use alloc::vec::Vec;
 
 use super::{Cause, next_letter};
 use crate::command::{Delivery, Fact, Text};
+use crate::engine::{Engine, Work};
 use crate::ledger::MovementKind;
-use crate::machine::{Engine, Work};
 use crate::order::{Order, OrderId, OrderLine, RecordedUnitsByKind, UnfoundUnits};
 use crate::stock::booking::NewMovement;
 use crate::{Amount, Millis, limits};
@@ -77,18 +77,6 @@ impl Engine {
         {
             self.apply_facts(work, delivery, reload.deferred, &[]);
         }
-    }
-
-    /// The SKUs of a channel's deferred cancellations. The channel may have restocked them, which is no edit.
-    pub(crate) fn deferred_skus(&self, channel: &str) -> BTreeSet<String> {
-        let reloads = self.data.reloads.range((channel.to_string(), String::new())..);
-        reloads
-            .take_while(|((name, _), _)| name == channel)
-            .filter(|(_, reload)| !reload.deferred.is_empty())
-            .filter_map(|((_, order), _)| self.order(&OrderId::new(channel, order.as_str())))
-            .flat_map(|order| order.lines.into_values())
-            .flat_map(|line| line.parts.into_iter().map(|(part, _)| part).chain(line.sku))
-            .collect()
     }
 
     /// Marks the lines that were cancelled for lack of stock, and holds their units. `lines` has the units by line

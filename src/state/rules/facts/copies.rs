@@ -8,10 +8,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::Amount;
+use crate::engine::Engine;
+use crate::engine::order_index::OrderSet;
 use crate::erp::{ErpOrder, ErpOrigin, OrderDelivery};
 use crate::limits::{COPIED_WITHIN_MS, ORIGINAL_NUMBERS_MAX, SALE_ORDERS_MAX};
-use crate::machine::Engine;
-use crate::order::{LineImage, Order, OrderId, OrderSet, OriginalNumber};
+use crate::order::{LineImage, Order, OrderId, OriginalNumber};
 
 /// Orders with one number that are examined.
 const NAMING_MAX: usize = SALE_ORDERS_MAX * 4;

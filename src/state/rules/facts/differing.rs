@@ -10,7 +10,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::Amount;
-use crate::machine::{Engine, Work};
+use crate::engine::{Engine, Work};
 use crate::order::{Order, OrderId, OrderLine};
 
 /// Units by SKU. A kit counts as its components.

@@ -12,9 +12,9 @@ use alloc::vec::Vec;
 
 use super::context::OrderContext;
 use crate::allocation::sums::{Router, is_sum};
+use crate::engine::data::Data;
+use crate::engine::{Engine, Work};
 use crate::ledger::MovementKind;
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
 use crate::order::drawn::by_location;
 use crate::order::{CloseAs, DrawnUnits, LinePlaces, LineUnits, Order, OrderLine};
 use crate::stock::booking::NewMovement;

@@ -11,8 +11,8 @@ use alloc::vec::Vec;
 use super::context::OrderContext;
 use super::{Cause, NotApplied, next_letter};
 use crate::command::CloseOrder;
+use crate::engine::{Engine, Work};
 use crate::limits;
-use crate::machine::{Engine, Work};
 use crate::order::{CloseAs, LineBefore, Order, OrderId, OrderStatus, RemainingUnits};
 
 impl Engine {
@@ -116,7 +116,7 @@ impl Engine {
             &lines,
             Some(now),
         );
-        let Some(order) = self.data.orders_mut().remove(&order_id).map(|order| order.get()) else {
+        let Some(order) = self.data.remove_order(&order_id).map(|order| order.get()) else {
             return;
         };
         self.forget_order(&order_id, &order);

@@ -19,7 +19,7 @@ impl Engine {
     ///
     /// A request about an account applies to all channels of the sender's kind, and any other only
     /// to the sender.
-    pub(crate) fn record_erasure(
+    pub(super) fn record_erasure(
         &mut self,
         sender: &str,
         request: &ErasureRequest,

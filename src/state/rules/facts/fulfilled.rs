@@ -13,9 +13,10 @@ use alloc::vec::Vec;
 
 use super::context::OrderContext;
 use super::{Cause, next_letter};
+use crate::engine::order_index::OrderSet;
+use crate::engine::{Engine, Work};
 use crate::limits::{GUESSED_RELOADS_MAX, GUESSED_WITHIN_MS, SALE_ORDERS_MAX};
-use crate::machine::{Engine, Work};
-use crate::order::{Order, OrderId, OrderSet, RecordedUnitsByKind};
+use crate::order::{Order, OrderId, RecordedUnitsByKind};
 use crate::{Reload, Stamp};
 
 /// The id under which the number is kept among the channel's reported movements.

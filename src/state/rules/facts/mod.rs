@@ -18,6 +18,8 @@
 //! | `adoption` | orders of a shop that is connected again under another name |
 //! | `drawing`, `rerouting` | orders at a sum of locations, and their moves when one runs short |
 //! | `moved` | stock that moved outside of any order |
+//! | `mirrors` | the readings of read-only locations |
+//! | `erasures` | requests to erase buyers' data |
 
 mod adoption;
 mod cancellations;
@@ -26,7 +28,9 @@ mod copies;
 mod differing;
 mod drawing;
 mod endings;
+pub mod erasures;
 mod fulfilled;
+mod mirrors;
 mod moved;
 mod numbers;
 mod orders;
@@ -41,16 +45,17 @@ mod shipments;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use records::deliveries::{DeadLetter, Reload};
+
 use crate::collections::dedup::{KeyMeaning, Seen};
 use crate::command::origin::SequenceVerdict;
 use crate::command::reply::{BodyToKeep, RequestOutcome, RequestRejection, StoredContent};
 use crate::command::{Delivery, Fact, Letter, ListingSpec, Segment, Text};
+use crate::engine::{Engine, Work};
 use crate::erp::{DatabaseEvent, ErpFact};
-use crate::links::names::{ItemId, Waiter};
 use crate::listing::{ListingId, ListingKey};
-use crate::machine::data::{DeadLetter, Reload};
-use crate::machine::{Engine, Work};
 use crate::messages::OrderCause;
+use crate::names::{ItemId, Waiter};
 use crate::queue::request::QueueResponse;
 use crate::{Millis, Reply, Stamp, limits};
 

@@ -6,10 +6,10 @@
 
 use super::{Cause, NotApplied};
 use crate::command::StockMove;
+use crate::engine::{Engine, Work};
 use crate::ledger::{MovementKind, MovementRejection, is_quantity};
 use crate::limits;
-use crate::links::names::{ItemId, Waiter};
-use crate::machine::{Engine, Work};
+use crate::names::{ItemId, Waiter};
 use crate::stock::booking::NewMovement;
 
 impl Engine {
@@ -112,8 +112,7 @@ impl Engine {
             self.record_movement(work, &movement)
         };
         if let Err(rejection) = recorded {
-            let key = self.data.movement_key(cause.channel, &moved.id);
-            self.data.stock_moves_mut().remove(&key);
+            self.forget_reported_move(cause.channel, &moved.id);
             return Err(rejection.reason().into());
         }
         // Note the change on the affected listings, update the ERP's reservations, and mark the id as recorded.
@@ -182,30 +181,5 @@ impl Engine {
         let shipped =
             NewMovement { location: own, reference: movement.reference.clone(), ..*movement };
         self.record_movement(work, &shipped)
-    }
-
-    /// Returns true if a movement is booked, false if it waits for a mapping, and `None` if it is not known.
-    pub(crate) fn is_move_recorded(&self, channel: &str, id: &str) -> Option<bool> {
-        let key = self.data.movement_key(channel, id);
-        let existing = self.data.stock_moves.get(&key).copied();
-        existing.or_else(|| self.data.summaries.has_reported(channel, &key.1).then_some(true))
-    }
-
-    /// Remembers the id of a movement that is booked, or that waits for a mapping.
-    pub(crate) fn record_reported_move(
-        &mut self,
-        work: &Work,
-        channel: &str,
-        id: &str,
-        is_recorded: bool,
-    ) {
-        let key = self.data.movement_key(channel, id);
-        if let Some(existing) = self.data.stock_moves_mut().get_mut(&key) {
-            *existing = is_recorded;
-            return;
-        }
-        let expires = work.stamp.now + limits::ORDER_KEEP_MS;
-        // `summarise` bounds the table.
-        self.data.stock_moves_mut().insert(key, is_recorded, expires, usize::MAX);
     }
 }

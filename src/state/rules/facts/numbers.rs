@@ -7,10 +7,9 @@
 
 use alloc::string::{String, ToString};
 
-use crate::Packed;
 use crate::command::Text;
-use crate::machine::{Engine, Work};
-use crate::order::{LineImage, Order, OrderId, OrderSet, OrderTraits};
+use crate::engine::{Engine, Work};
+use crate::order::{LineImage, Order, OrderId, OrderTraits};
 
 /// The order that an image is about.
 pub(super) struct Identified {
@@ -75,7 +74,7 @@ impl Engine {
 
     /// Stores an order under another id or channel.
     pub(super) fn move_order(&mut self, from: &OrderId, to: &OrderId, mut order: Order) {
-        self.data.orders_mut().remove(from);
+        self.data.remove_order(from);
         self.forget_order(from, &order);
         let complete_version = order.complete_version;
         for line in order.lines.values_mut().filter(|line| line.awaits_name) {
@@ -106,14 +105,5 @@ impl Engine {
         self.put_order(order_id.clone(), &order);
         let (OrderId { channel, id }, units) = (order_id, order.open());
         Some(types::errors::order_number_reused(units, channel, id))
-    }
-
-    /// The orders that the index lists in a set. Rarely one of them belongs to another set with the same hash.
-    pub fn orders_in(
-        &self,
-        set: OrderSet<'_>,
-    ) -> impl Iterator<Item = (&OrderId, &Packed<Order>)> + use<'_> {
-        let orders = self.data.orders.entries();
-        self.order_index.ranks(set, None).filter_map(|rank| orders.at_rank(rank))
     }
 }

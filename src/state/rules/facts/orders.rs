@@ -19,15 +19,14 @@ use super::adoption::Likeness;
 use super::context::OrderContext;
 use super::numbers::Identified;
 use super::{Cause, NotApplied, next_letter};
-use crate::Packed;
 use crate::command::Text;
+use crate::engine::{Engine, Work};
 use crate::ledger::MovementKind;
-use crate::limits;
-use crate::machine::{Engine, Work};
 use crate::order::{
     DatedUnits, LineImage, Order, OrderId, OrderLine, OrderTraits, Removal, RemovalLine,
 };
 use crate::stock::booking::NewMovement;
+use crate::{Packed, limits};
 
 /// A line as a fact names it: its id, the listing and the SKU.
 type Named<'a> = (&'a str, Option<&'a str>, Option<&'a str>);

@@ -10,8 +10,8 @@ use alloc::string::String;
 
 use super::context::{LineId, OrderContext};
 use crate::command::Text;
+use crate::engine::{Engine, Work};
 use crate::ledger::MovementKind;
-use crate::machine::{Engine, Work};
 use crate::order::{
     DrawnUnits, LineImage, LinePlaces, LineUnits, Order, OrderId, OrderLine, RecordedUnits,
     RemovalLine,

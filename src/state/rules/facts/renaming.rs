@@ -7,53 +7,12 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 
 use super::Cause;
+use crate::engine::{Engine, Work};
 use crate::ledger::MovementKind;
-use crate::limits::WAITING_MAX;
-use crate::links::names::{ItemId, Waiter};
-use crate::machine::{Engine, Work};
-use crate::order::{Order, OrderId, OrderLine, OrderSet};
+use crate::order::{Order, OrderId, OrderLine};
 use crate::stock::booking::NewMovement;
 
 impl Engine {
-    /// Lets the open orders that name an id of a channel wait for their move, because a person has mapped the id. Each
-    /// command moves some of them.
-    pub(crate) fn record_mapped(&mut self, channel: &str, id: &str, sku: &str) {
-        // A line that was booked under the SKU in its payload may name the item by nothing else.
-        let by_sku = (id != sku).then(|| self.orders_in(OrderSet::OpenOf(id)));
-        let found = self.orders_in(OrderSet::OpenListed(id)).chain(by_sku.into_iter().flatten());
-        let moving = found.filter(|(order_id, order)| {
-            let moves = |order: Order| {
-                order
-                    .lines
-                    .values()
-                    .any(|line| self.new_sku(channel, id, line, order.complete_version).is_some())
-            };
-            order_id.channel == channel && moves(order.get())
-        });
-        let moving: BTreeSet<_> =
-            moving.map(|(order_id, _)| order_id.id.clone()).take(WAITING_MAX).collect();
-        let listed = ItemId::new(channel, id);
-        self.data.retry_waiters(&listed, moving.into_iter().map(Waiter::Order));
-    }
-
-    /// The SKU to which an open line must move, now that an id is mapped.
-    fn new_sku(
-        &self,
-        channel: &str,
-        id: &str,
-        line: &OrderLine,
-        complete_version: u64,
-    ) -> Option<String> {
-        let (recorded, listing) = (line.sku.as_deref()?, line.listing.as_deref());
-        let own = line.own_sku.as_deref().unwrap_or(recorded);
-        if line.open(complete_version) == 0 || listing != Some(id) && own != id {
-            return None;
-        }
-        // The shop took the units off the parent's quantity, so they stay there.
-        let moves = |sku: &String| sku != recorded && !self.data.was_parent(channel, id, recorded);
-        self.data.names.resolve(channel, listing, Some(own)).filter(moves)
-    }
-
     /// Moves the open units of the lines that name an id to the id's SKU. Returns the ids of these lines.
     pub(super) fn move_to_mapped(
         &mut self,

@@ -17,11 +17,12 @@ use super::context::OrderContext;
 use super::{Cause, next_letter};
 use crate::Amount;
 use crate::allocation::sums::{Reach, Router};
+use crate::engine::data::Data;
+use crate::engine::order_index::OrderSet;
+use crate::engine::{Engine, Work};
 use crate::ledger::MovementKind;
 use crate::limits::MOVED_PER_COMMAND_MAX;
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
-use crate::order::{DrawnMove, LineUnits, Order, OrderId, OrderLine, OrderSet};
+use crate::order::{DrawnMove, LineUnits, Order, OrderId, OrderLine};
 use crate::stock::booking::NewMovement;
 use crate::stock::kits::Parts;
 

@@ -19,14 +19,13 @@ use super::context::{LineId, OrderContext};
 use super::drawing::ChangedLines;
 use super::fulfilled::leave_to_marketplace;
 use super::{Cause, NotApplied};
+use crate::engine::{Engine, Work};
 use crate::ledger::MovementKind;
-use crate::limits;
 use crate::listing::PendingChange;
-use crate::machine::{Engine, Work};
 use crate::order::dating::date_goods;
 use crate::order::{CloseAs, Order, OrderId, OrderLine, sale};
 use crate::stock::booking::NewMovement;
-use crate::{Millis, Packed};
+use crate::{Millis, limits};
 
 /// A line whose movements are booked.
 struct LineToRecord<'a> {
@@ -313,47 +312,6 @@ impl Engine {
             observed.record_movement(kind, quantity);
         }
         line.part_mut().observed = observed;
-    }
-
-    /// A stored order, with the names that its SKUs have today.
-    pub(crate) fn order(&self, order_id: &OrderId) -> Option<Order> {
-        let mut order = self.data.orders.get(order_id)?.get();
-        self.data.names.renames.follow_order(&mut order);
-        Some(order)
-    }
-
-    pub(crate) fn put_order(&mut self, order_id: OrderId, order: &Order) {
-        let packed = Packed::new(order);
-        if let Some(existing) = self.data.orders_mut().get_mut(&order_id) {
-            let before = core::mem::replace(existing, packed).get();
-            self.track_order(&order_id, Some(&before), Some(order));
-            return;
-        }
-        self.track_order(&order_id, None, Some(order));
-        let expires = order.touched + limits::ORDER_KEEP_MS;
-        // `summarise` bounds the table.
-        self.data.orders_mut().insert(order_id, packed, expires, usize::MAX);
-    }
-
-    /// Takes an order that is no longer stored out of the lists that name it.
-    pub(crate) fn forget_order(&mut self, order_id: &OrderId, order: &Order) {
-        self.data.forget_waiting_order(order_id, order);
-        self.track_order(order_id, Some(order), None);
-    }
-
-    /// Forgets finished orders that have not changed for long.
-    pub(crate) fn expire_orders(&mut self, now: Millis) {
-        let orders = self.data.orders_mut().expire(now, |order| {
-            let order = order.get();
-            // Nobody could end an open order that is forgotten.
-            if order.is_unfinished() {
-                return now + limits::ORDER_KEEP_MS / 6;
-            }
-            order.touched + limits::ORDER_KEEP_MS
-        });
-        for (order_id, order) in &orders {
-            self.forget_order(order_id, &order.get());
-        }
     }
 
     /// Takes an order's dead letters off the list, if none of its lines waits any more. An open order that has lost its

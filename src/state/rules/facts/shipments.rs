@@ -10,9 +10,9 @@ use alloc::string::String;
 
 use super::context::{LineId, OrderContext};
 use crate::Amount;
+use crate::engine::{Engine, Work};
 use crate::ledger::{MovementKind, MovementRejection};
 use crate::limits::QUANTITY_MAX;
-use crate::machine::{Engine, Work};
 use crate::order::{DatedUnits, LinePlaces, Order, OrderLine};
 use crate::stock::booking::NewMovement;
 

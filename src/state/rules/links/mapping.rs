@@ -10,15 +10,18 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use crate::channel::Channel;
+use records::channel::Channel;
+
 use crate::command::{ListingSpec, SkuSettings};
-use crate::limits;
-use crate::links::names::{ItemId, NameSource, NamedSku};
+use crate::engine::dues::IndexEntries;
+use crate::engine::order_index::OrderSet;
+use crate::engine::{Engine, Work};
+use crate::limits::WAITING_MAX;
 use crate::listing::{Listing, ListingId, ListingKey};
-use crate::machine::{Engine, Work};
+use crate::names::{ItemId, NameSource, NamedSku, Waiter};
+use crate::order::{Order, OrderLine};
 use crate::stock::kits::Parts;
-use crate::sync::dues::IndexEntries;
-use crate::{Id, Reply};
+use crate::{Id, Reply, limits};
 
 /// Planned changes of a SKU's listings.
 #[derive(Default)]
@@ -404,12 +407,51 @@ impl Engine {
         if source == NameSource::Linked && before.as_ref().is_some_and(stays) {
             return None;
         }
-        self.data.names_mut().set(&listed, sku, source);
+        self.data.link_id(&listed, sku, source);
         if before.as_ref().is_none_or(|name| name.sku != sku || name.source != source) {
             self.record_mapped(channel, id, sku);
         }
         let other = before.map(|name| name.sku).filter(|before| before != sku)?;
         self.pass_comparisons(channel, &other, sku);
         Some(other)
+    }
+
+    /// Lets the open orders that name an id of a channel wait for their move, because a person has mapped the id. Each
+    /// command moves some of them.
+    fn record_mapped(&mut self, channel: &str, id: &str, sku: &str) {
+        // A line that was booked under the SKU in its payload may name the item by nothing else.
+        let by_sku = (id != sku).then(|| self.orders_in(OrderSet::OpenOf(id)));
+        let found = self.orders_in(OrderSet::OpenListed(id)).chain(by_sku.into_iter().flatten());
+        let moving = found.filter(|(order_id, order)| {
+            let moves = |order: Order| {
+                order
+                    .lines
+                    .values()
+                    .any(|line| self.new_sku(channel, id, line, order.complete_version).is_some())
+            };
+            order_id.channel == channel && moves(order.get())
+        });
+        let moving: BTreeSet<_> =
+            moving.map(|(order_id, _)| order_id.id.clone()).take(WAITING_MAX).collect();
+        let listed = ItemId::new(channel, id);
+        self.data.retry_waiters(&listed, moving.into_iter().map(Waiter::Order));
+    }
+
+    /// The SKU to which an open line must move, now that an id is mapped.
+    pub(crate) fn new_sku(
+        &self,
+        channel: &str,
+        id: &str,
+        line: &OrderLine,
+        complete_version: u64,
+    ) -> Option<String> {
+        let (recorded, listing) = (line.sku.as_deref()?, line.listing.as_deref());
+        let own = line.own_sku.as_deref().unwrap_or(recorded);
+        if line.open(complete_version) == 0 || listing != Some(id) && own != id {
+            return None;
+        }
+        // The shop took the units off the parent's quantity, so they stay there.
+        let moves = |sku: &String| sku != recorded && !self.data.was_parent(channel, id, recorded);
+        self.data.names.resolve(channel, listing, Some(own)).filter(moves)
     }
 }

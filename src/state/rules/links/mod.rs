@@ -3,12 +3,12 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `catalogue` | the listings that channels have, and automatic links |
-//! | `names` | the SKUs behind the channels' ids |
 //! | `mapping` | commands that set the listings and settings of a SKU |
-//! | `uncounted` | the quantity of an uncounted listing whose unlink is taken back |
+//! | `unlisting` | removes a listing once it shows nothing |
 
 pub mod catalogue;
 pub(crate) mod mapping;
-pub mod names;
 mod owned;
-mod uncounted;
+mod unlisting;
+
+pub use crate::names;

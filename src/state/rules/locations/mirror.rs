@@ -9,16 +9,10 @@
 //! the ledger has more on hand, so that the surplus is removed once it is no longer committed.
 
 use alloc::string::String;
-use alloc::vec::Vec;
 
-use types::fact::{MirrorFact, MirroredLevel};
-
-use crate::ledger::{LevelCount, MovementKind};
+use crate::engine::Work;
 use crate::limits::{LOCATIONS_MAX, MIRROR_OUTDATED_MS, NAME_LEN_MAX, QUANTITY_MAX};
-use crate::listing::Evidence;
-use crate::machine::Work;
-use crate::stock::booking::NewMovement;
-use crate::{Data, Engine};
+use crate::{Data, Engine, Millis};
 
 pub use records::locations::Mirror;
 
@@ -62,102 +56,41 @@ impl Data {
 }
 
 impl Engine {
-    pub(crate) fn mirror_fact(
+    /// Stores the time of a reading, and creates the mirror if it is new. Returns false if a newer reading was applied already.
+    pub(crate) fn begin_mirror_reading(
         &mut self,
-        work: &mut Work,
-        (channel, delivery): (&str, &str),
-        fact: &MirrorFact,
-    ) -> Result<(), &'static str> {
-        let (place, read_at, rows, unlinked) = match fact {
-            MirrorFact::Fulfilled(order) => {
-                self.record_fulfilled(work, (channel, delivery), order);
-                return Ok(());
-            }
-            MirrorFact::Levels { place, read_at, rows, unlinked } => {
-                (place, work.stamp.now.min(*read_at), rows, *unlinked)
-            }
-        };
-        let (location, kinds) = (mirror_location(channel, place), self.data.location_kinds_mut());
-        let existing = kinds.mirrors.get(&location);
+        work: &Work,
+        channel: &str,
+        location: &str,
+        read_at: Millis,
+        unlinked: u64,
+    ) -> Result<bool, &'static str> {
+        let kinds = self.data.location_kinds_mut();
+        let existing = kinds.mirrors.get(location);
         if location.len() > NAME_LEN_MAX
             || existing.is_none() && kinds.mirrors.len() >= LOCATIONS_MAX
         {
             return Err("there are too many read-only locations, or the name is too long");
         } else if existing.is_some_and(|mirror| read_at < mirror.read_at) {
-            return Ok(());
+            return Ok(false);
         }
-        let was_outdated = existing.is_some_and(|mirror| mirror.is_outdated);
         let is_outdated = read_at + MIRROR_OUTDATED_MS <= work.stamp.now;
-        kinds.stated.remove(&location);
+        kinds.stated.remove(location);
         let mut fewer =
-            kinds.mirrors.remove(&location).map(|mirror| mirror.fewer).unwrap_or_default();
+            kinds.mirrors.remove(location).map(|mirror| mirror.fewer).unwrap_or_default();
         fewer.retain(|sku, _| self.data.stock.get(sku.as_str()).is_some());
         let mirror = Mirror { channel: channel.into(), read_at, unlinked, is_outdated, fewer };
-        self.data.location_kinds_mut().mirrors.insert(location.clone(), mirror);
-        for MirroredLevel { sku, free } in rows {
-            let sku = String::from(self.data.current_sku(sku));
-            if self.data.can_mirror(&sku) {
-                if self.is_count_requested(&sku, &location) {
-                    self.add_count(&sku, &location, LevelCount::single(work.stamp));
-                    if self.data.is_mirror_news(&sku, &location, *free) {
-                        self.release_unfound(work, &sku, &location, Evidence::Count(read_at));
-                    }
-                }
-                self.mirror_level(work, (channel, delivery), (&sku, &location), *free);
-            }
-        }
-        if was_outdated != is_outdated {
-            self.walk(work);
-        }
-        Ok(())
+        self.data.location_kinds_mut().mirrors.insert(location.into(), mirror);
+        Ok(true)
     }
 
-    /// Books the difference to a reading. A rise is first taken for the units that are on their way there.
-    fn mirror_level(
-        &mut self,
-        work: &mut Work,
-        (channel, cause): (&str, &str),
-        (sku, location): (&str, &str),
-        free: i64,
-    ) {
-        let movement = &NewMovement {
-            channel: Some(channel),
-            is_reported: true,
-            reason: Some("the channel reports this quantity"),
-            ..NewMovement::new(work, MovementKind::Adjustment, sku, 0, location, cause)
-        };
-        let mut rest = self.data.mirror_difference(sku, location, free);
-        for (reference, units) in self.data.level(sku, location).unwrap_or_default().incoming {
-            let (kind, quantity) = (MovementKind::Receipt, units.min(rest));
-            let receipt =
-                NewMovement { kind, quantity, reference: Some(reference.into()), ..*movement };
-            if quantity > 0 && self.write_lines(work, &receipt).is_ok() {
-                rest -= quantity;
-            }
-        }
-        // The level stays within its bounds, and 0 units need no line.
-        let _ =
-            self.write_lines(work, &NewMovement { quantity: rest, reference: None, ..*movement });
-        self.count_in(work, sku, location);
+    /// Keeps the free units of a reading if the ledger has more on hand.
+    pub(crate) fn record_mirrored_units(&mut self, sku: &str, location: &str, free: i64) {
         let is_fewer = free < self.data.on_hand(sku, location);
         if let Some(Mirror { fewer, .. }) = self.data.location_kinds_mut().mirrors.get_mut(location)
         {
             fewer.remove(sku);
             fewer.extend(is_fewer.then(|| (sku.into(), free)));
-        }
-    }
-
-    /// Takes the units of a SKU off its mirrors that the last readings lacked, and that are no longer committed.
-    pub(crate) fn trim_mirrors(&mut self, work: &mut Work, sku: &str) {
-        let mirrors = self.data.location_kinds.mirrors.iter();
-        let fewer = mirrors.filter_map(|(location, mirror)| {
-            let free = *mirror.fewer.get(sku)?;
-            let is_due = self.data.mirror_difference(sku, location, free) < 0;
-            is_due.then(|| (location.clone(), mirror.channel.clone(), free))
-        });
-        for (location, channel, free) in fewer.collect::<Vec<_>>() {
-            let cause = alloc::format!("{channel}:stock");
-            self.mirror_level(work, (&channel, &cause), (sku, &location), free);
         }
     }
 }

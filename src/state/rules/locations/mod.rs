@@ -4,8 +4,8 @@
 //! stock. A *mirror* is a read-only location that a channel runs, such as FBA. A location is
 //! *outdated* if its last report is too old. A *shop* is any channel except an ERP.
 //!
-//! `mirror` has the read-only locations, and `facts::fulfilled` the orders that are shipped from them. `outdated` takes old levels
-//! off sale.
+//! `mirror` has the read-only locations. `facts::mirrors` applies their readings, and `facts::fulfilled` the orders that are shipped
+//! from them. `outdated` tells when levels become too old.
 
 mod mirror;
 mod outdated;
@@ -13,11 +13,12 @@ mod owned;
 
 use alloc::string::String;
 
-use crate::channel::Channel;
-use crate::erp::ErpFact;
+use records::channel::Channel;
+use records::stock::Stock;
+use types::erp::ErpFact;
+
+use crate::engine::Work;
 use crate::limits::LOCATIONS_MAX;
-use crate::machine::Work;
-use crate::stock::Stock;
 use crate::{Data, Engine, Reply};
 
 pub use mirror::{Mirror, mirror_location};

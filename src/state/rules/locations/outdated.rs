@@ -1,4 +1,4 @@
-//! Takes the stock of a location off sale when its last report is too old.
+//! Tells when the last report of a location becomes too old, which takes its stock off sale.
 //!
 //! This applies to a *mirror* (a read-only location that a channel reports, such as FBA), and to a
 //! supplier whose *feed* (a recurring stock file) brings no usable file. The feed of the seller's
@@ -6,28 +6,10 @@
 
 use alloc::string::String;
 
-use super::{LocationKind, Manager};
-use crate::changes::StockFeed;
 use crate::limits::MIRROR_OUTDATED_MS;
-use crate::machine::Work;
-use crate::{Data, Engine, Millis};
+use crate::{Data, Millis};
 
 impl Data {
-    /// The feed that reports the levels of a supplier's location.
-    fn supplier_feed(&self, location: &str) -> Option<(&String, &StockFeed)> {
-        let kinds = &self.location_kinds;
-        kinds.stated.get(location).filter(|kind| **kind == LocationKind::Supplier)?;
-        let Manager::Feed(name) = kinds.reporters.get(location)? else { return None };
-        self.changes.feeds().get_key_value(name)
-    }
-
-    /// Returns true if the levels of a location are too old to be offered.
-    #[must_use]
-    pub fn is_outdated_location(&self, location: &str) -> bool {
-        self.location_kinds.mirrors.get(location).is_some_and(|mirror| mirror.is_outdated)
-            || self.supplier_feed(location).is_some_and(|(_, feed)| feed.is_outdated)
-    }
-
     /// When the levels of a location become too old, if they ever do.
     #[must_use]
     pub fn outdates_at(&self, location: &str) -> Option<Millis> {
@@ -43,19 +25,5 @@ impl Data {
         let all = self.location_kinds.mirrors.keys().chain(self.location_kinds.stated.keys());
         let current = all.filter(|location| !self.is_outdated_location(location));
         current.filter_map(|location| Some((self.outdates_at(location)?, location))).min()
-    }
-}
-
-impl Engine {
-    /// Takes the units of the next outdated location off sale.
-    pub fn outdate_location(&mut self, work: &mut Work) {
-        let Some(location) = self.data.next_outdated().map(|(_, at)| at.clone()) else { return };
-        if let Some(mirror) = self.data.location_kinds_mut().mirrors.get_mut(&location) {
-            mirror.is_outdated = true;
-        } else if let Some(name) = self.data.supplier_feed(&location).map(|(name, _)| name.clone())
-        {
-            self.data.outdate_feed(&name);
-        }
-        self.walk(work);
     }
 }

@@ -1,7 +1,7 @@
 //! The identity of a cluster. Each restore makes a new cluster, which may begin as a *copy*: one that changes nothing
 //! outside itself, because its original may still run.
 
-use crate::machine::{Engine, Work};
+use crate::engine::{Engine, Work};
 use crate::{NodeId, Reply};
 
 pub use records::machine::identity::{ClusterIdentity, IdentityEvent, Original};

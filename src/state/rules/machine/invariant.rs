@@ -12,12 +12,13 @@ use alloc::vec::Vec;
 use crate::Amount;
 use crate::allocation::Mode;
 use crate::allocation::sums::is_sum;
+use crate::engine::Engine;
+use crate::engine::data::Data;
+use crate::engine::order_index::{OrderIndex, OrderSet};
 use crate::ledger::{Level, Movement, MovementKind};
 use crate::links::catalogue::{LinkState, Presence};
-use crate::links::names::ItemId;
-use crate::machine::Engine;
-use crate::machine::data::Data;
-use crate::order::{LineUnits, Order, OrderId, OrderIndex, OrderSet};
+use crate::names::ItemId;
+use crate::order::{LineUnits, Order, OrderId};
 use crate::queue::MessageId;
 
 /// Sums of movements, by SKU and location: on hand, committed, reserved, escrowed.
@@ -227,11 +228,8 @@ pub fn transfer_creates_no_units(
 
 /// No SKU, set id or kit has a name that was given up.
 pub fn names_are_current(data: &Data) -> Result<(), String> {
-    let ids = data
-        .names
-        .names()
-        .iter()
-        .filter(|(_, name)| name.source == crate::links::names::NameSource::Set);
+    let ids =
+        data.names.names().iter().filter(|(_, name)| name.source == crate::names::NameSource::Set);
     let named: Vec<_> = ids.map(|(_, name)| name.sku).collect();
     let parts = data
         .kits

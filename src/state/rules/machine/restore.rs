@@ -15,10 +15,8 @@ use serde::{Deserialize, Serialize};
 use crate::allocation::shares::SkuWalk;
 use crate::audit::Audits;
 use crate::channel::Reading;
-use crate::listing::Listing;
-use crate::machine::data::Data;
+use crate::engine::data::Data;
 use crate::machine::identity::{ClusterIdentity, Original};
-use crate::machine::{Engine, Work};
 use crate::{Millis, NodeId, limits};
 
 pub use records::machine::identity::Restored;
@@ -80,47 +78,5 @@ impl Data {
             channel.reconciled = self.now;
         }
         self.restored = Some(Restored { at: self.now, awaited });
-    }
-
-    /// Returns true if all that is known of a listing's quantity comes from a backup.
-    #[must_use]
-    pub fn is_outdated(&self, listing: &Listing) -> bool {
-        let is_old = |restored: &Restored| listing.known_at() < restored.at;
-        self.restored.as_ref().is_some_and(is_old)
-            && listing.range.shown().is_some()
-            && !listing.discrepancy.is_uncounted()
-    }
-
-    /// The restore, while raises wait for the orders since its backup.
-    #[must_use]
-    pub fn awaits_orders(&self) -> Option<&Restored> {
-        self.restored.as_ref().filter(|restored| !restored.awaited.is_empty())
-    }
-}
-
-impl Engine {
-    /// Stops waiting for the orders of channels that were removed.
-    pub(crate) fn expire_restore(&mut self, work: &mut Work) {
-        let Some(restored) = self.data.awaits_orders() else { return };
-        let removed =
-            restored.awaited.iter().filter(|name| !self.data.channels.contains_key(*name));
-        let removed: BTreeSet<String> = removed.cloned().collect();
-        self.stop_awaiting(work, |_, name| removed.contains(name));
-    }
-
-    /// Stops waiting for the channels that `is_over` picks. After the last one, all listings get their targets.
-    pub(crate) fn stop_awaiting(
-        &mut self,
-        work: &mut Work,
-        is_over: impl Fn(&Restored, &str) -> bool,
-    ) {
-        let Some(mut restored) = self.data.awaits_orders().cloned() else { return };
-        let left = restored.awaited.iter().filter(|name| !is_over(&restored, name));
-        restored.awaited = left.cloned().collect();
-        let is_complete = restored.awaited.is_empty();
-        *self.data.restored_mut() = Some(restored);
-        if is_complete {
-            self.walk(work);
-        }
     }
 }

@@ -8,10 +8,10 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use crate::allocation::Exposures;
-use crate::allocation::shares::PendingShares;
 use crate::command::Command;
+use crate::engine::work::PendingShares;
+use crate::engine::{Engine, Work};
 use crate::listing::ListingId;
-use crate::machine::{Engine, Work};
 use crate::messages::OrderCause;
 use crate::{Effects, Millis, Stamp, limits};
 
@@ -171,5 +171,17 @@ impl Engine {
             if waits { channel.goes_on_at(data.now) } else { None }
         });
         timers.into_iter().chain(paused).flatten().min()
+    }
+
+    /// Takes the units of the next outdated location off sale.
+    pub fn outdate_location(&mut self, work: &mut Work) {
+        let Some(location) = self.data.next_outdated().map(|(_, at)| at.clone()) else { return };
+        if self.data.location_kinds.mirrors.contains_key(&location) {
+            self.data.outdate_mirror(&location);
+        } else if let Some(name) = self.data.supplier_feed(&location).map(|(name, _)| name.clone())
+        {
+            self.data.outdate_feed(&name);
+        }
+        self.walk(work);
     }
 }

@@ -1,7 +1,7 @@
 //! How full the tables of the state are, and how much of its other limits is used.
 
+use crate::engine::Engine;
 use crate::limits;
-use crate::machine::Engine;
 use crate::queue::{Group, Topic};
 
 pub use records::machine::tables::{LimitUse, TableUse, WhenFull};

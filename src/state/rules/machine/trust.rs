@@ -4,18 +4,17 @@
 
 use alloc::collections::BTreeMap;
 
+use records::machine::trust::remember;
+
 use crate::channel::connections::Sealed;
+use crate::engine::data::Data;
+use crate::engine::{Engine, shortened};
 use crate::limits::REPORTS_MAX;
-use crate::machine::Engine;
-use crate::machine::data::Data;
-use crate::sync::owners::shortened;
 use crate::{Millis, Reply};
 
 pub use records::machine::trust::{
     ClusterTrust, KeyIds, OpenInvitation, Rotation, RotationStep, TrustEvent,
 };
-
-use records::machine::trust::remember;
 
 impl Data {
     fn reseal(&mut self, old: &Sealed, new: Sealed) {

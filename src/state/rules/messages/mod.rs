@@ -3,22 +3,22 @@
 //! No other rule publishes them. Levels change only by movements, and each write of an order passes the `journal`. A message has
 //! the whole new state and a sequence number, so a reader keeps the highest number, in any order of arrival.
 
-pub(crate) mod journal;
 mod owned;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+use records::order::OrderId;
+
 use crate::Id;
 use crate::command::origin::Lane;
 use crate::command::reply::StoredContent;
+use crate::engine::journal::{ChangeJournal, WrittenOrder};
+use crate::engine::{Engine, Work};
 use crate::ledger::{Movement, MovementKind};
 use crate::limits::NAME_LEN_MAX;
-use crate::machine::{Engine, Work};
-use crate::order::OrderId;
 use crate::queue::request::Publish;
-use journal::{ChangeJournal, WrittenOrder};
 
 pub use records::messages::{
     LedgerChange, LedgerMessage, LevelState, LineState, MovementCause, ORDERS_TOPIC, OrderCause,
@@ -30,7 +30,7 @@ const CAUSES_LISTED: usize = 8;
 
 impl Engine {
     /// Returns true if a topic of the ledger exists.
-    fn publishes(&self, topic: &str) -> bool {
+    pub(crate) fn publishes(&self, topic: &str) -> bool {
         self.data.queue.topic(topic).is_some()
     }
 

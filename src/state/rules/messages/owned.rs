@@ -1,6 +1,6 @@
 //! The table that `messages` owns.
 
-use crate::machine::ownership::owns;
+use crate::engine::ownership::owns;
 use crate::messages::Sequences;
 
 owns! {

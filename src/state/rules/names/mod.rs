@@ -1,8 +1,17 @@
-//! Finds the SKU that a text stands for, despite spaces, HTML entities or another Unicode spelling.
+//! The names of SKUs and locations, and the SKUs behind the channels' ids.
+//!
+//! A text finds its SKU despite spaces, HTML entities, another Unicode spelling or a rename.
 
+mod owned;
 mod spellings;
 
-use crate::machine::data::Data;
+use alloc::vec::Vec;
+
+use records::skus::renames::PreviousSku;
+use records::stock::Stock;
+
+use crate::engine::Engine;
+use crate::engine::data::Data;
 
 pub(crate) use records::links::names::is_number;
 pub use records::links::names::table::NameTable;
@@ -16,5 +25,34 @@ impl Data {
         let name = trimmed(text);
         let is_stored = name.len() < text.len() && self.stock.get(text).is_some();
         if is_stored { text } else { self.names.stored(name) }
+    }
+
+    /// The SKU that a name stands for today: itself, unless it was renamed or merged.
+    #[must_use]
+    pub fn current_sku<'a>(&'a self, name: &'a str) -> &'a str {
+        self.names.renames.current(name)
+    }
+
+    /// The names under which the history has the movements of a SKU, its own first.
+    #[must_use]
+    pub fn history_names(&self, sku: &str) -> Vec<PreviousSku> {
+        let own = self.stock.get(sku).map(|stock| PreviousSku {
+            name: sku.into(),
+            newest: stock.newest,
+            sides: None,
+        });
+        own.into_iter()
+            .chain(self.names.renames.previous_names(sku).iter().rev().cloned())
+            .collect()
+    }
+}
+
+impl Engine {
+    /// The stock of a SKU, to be changed. Creates the SKU if it is new.
+    pub(crate) fn stock_mut(&mut self, sku: &str) -> &mut Stock {
+        if self.data.stock.get(sku).is_none() {
+            self.record_new_sku(sku);
+        }
+        self.data.sku_entry(sku.into())
     }
 }

@@ -6,14 +6,18 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use records::changes::actions::ActionRequest;
+use records::changes::settings::{ChannelSetting, Setting};
+use records::changes::{ChangeRows, ChangeStep};
+use records::channel::Channel;
+use types::channel::Definition;
+use types::erp::ErpFact;
+use types::policy::Policy;
+
 use crate::Data;
-use crate::allocation::policy::Policy;
-use crate::changes::{ActionRequest, ChangeRows, ChangeStep, ChannelSetting, Setting};
-use crate::channel::{Channel, Definition};
 use crate::command::{ApiRequest, Command, Fact, Segment};
-use crate::erp::ErpFact;
-use crate::links::names::composed;
-use crate::machine::Engine;
+use crate::engine::Engine;
+use crate::names::composed;
 
 impl Data {
     /// The stored spelling of a location.

@@ -9,62 +9,22 @@
 
 mod owned;
 
-use alloc::collections::BTreeMap;
 use alloc::string::ToString;
 use alloc::vec::Vec;
 
 use crate::command::origin::Lane;
 use crate::command::reply::StoredContent;
+use crate::engine::{Engine, Work};
 use crate::limits::{NOTICE_KEEP_MS, NOTICES_MAX};
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
-use crate::notices::attention::AttentionEvent;
 use crate::queue::request::Publish;
-use crate::stock::Stock;
-use crate::{Id, Millis, Reply};
+use crate::{Millis, Reply};
+use attention::AttentionEvent;
 
 pub use records::notices::attention;
 pub use records::notices::{Notice, NoticeEvent};
 
 /// The topic of notices. If it does not exist, notices are not published.
 pub const TOPIC: &str = "stock.notices";
-
-/// A SKU as it was before a command.
-pub(crate) struct SkuBefore {
-    /// See [`Data::sellable`].
-    available: i64,
-    /// See [`Data::shortfalls`].
-    short: BTreeMap<Id, i64>,
-    /// True if it was never counted, and had nothing on hand.
-    is_blank: bool,
-}
-
-impl SkuBefore {
-    pub(crate) fn of(data: &Data, sku: &str, stock: &Stock) -> Self {
-        let is_blank = stock.is_blank();
-        Self { available: data.sellable(sku, stock), short: data.shortfalls(sku, stock), is_blank }
-    }
-}
-
-impl Work {
-    /// Notes how a SKU was before the command, unless that was noted already.
-    pub(crate) fn record(&mut self, data: &Data, sku: &str, stock: &Stock) {
-        if !self.before.contains_key(sku) {
-            self.before.insert(sku.to_string(), SkuBefore::of(data, sku, stock));
-        }
-    }
-
-    /// Lets a SKU continue the shortfalls of one that goes into it, so that these do not begin again.
-    pub(crate) fn record_merged(&mut self, from: &str, into: &str, is_rename: bool) {
-        let (Some(other), Some(own)) = (self.before.remove(from), self.before.get_mut(into)) else {
-            return;
-        };
-        own.short.extend(other.short);
-        if is_rename {
-            own.available = other.available;
-        }
-    }
-}
 
 impl Engine {
     /// Applies an event about errors and their notifications.

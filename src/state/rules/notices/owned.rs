@@ -2,7 +2,7 @@
 
 use crate::Millis;
 use crate::collections::dedup::Expiring;
-use crate::machine::ownership::{GuardedData, owns};
+use crate::engine::ownership::{GuardedData, owns};
 use crate::notices::Notice;
 use crate::notices::attention::Attention;
 

@@ -1,18 +1,19 @@
-//! The rules that compare orders with each other, and their index. [`Order`] merges the facts about one order.
+//! The rules that store orders, and compare them with each other. [`Order`] merges the facts about one order.
 //!
 //! | module | holds |
 //! | --- | --- |
 //! | `sale` | one sale that several channels report |
 //! | `dating` | the time of shipments and returns |
-//! | `index` | the search for open orders and for copies |
+//! | `store` | writes and forgets orders |
 
 pub(crate) mod dating;
-mod index;
+mod owned;
 pub(crate) mod sale;
+mod store;
 
+pub use crate::engine::order_index::{OrderIndex, OrderSet};
 pub use dating::DatedUnits;
 pub use drawn::{DrawnMove, DrawnUnits, LineUnits};
-pub use index::{OrderIndex, OrderSet};
 pub(crate) use records::order::drawn;
 pub use records::order::ending::{CloseAs, Closing, UnfoundUnits, WriteOff};
 pub use records::order::goods::OtherGoods;

@@ -16,13 +16,13 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
+use records::order::sale::SaleUnits;
+use types::erp::LineRemainders;
+
 use super::{CloseAs, Closing, Order, OrderId, OrderLine, RecordedUnitsByKind};
 use crate::Amount;
 use crate::allocation::sums::is_sum;
-use crate::erp::LineRemainders;
 use crate::stock::kits::Parts;
-
-use records::order::sale::SaleUnits;
 
 pub use records::order::sale::LinePart;
 

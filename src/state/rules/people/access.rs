@@ -10,9 +10,9 @@ use records::access::{AccessRequest, CredentialId, CredentialRecord};
 
 use super::{PeopleRequest, Person, Ticket};
 use crate::command::reply::RequestOutcome;
+use crate::engine::{Engine, Work};
 use crate::limits::DAY_MS;
 use crate::machine::trust::TrustEvent;
-use crate::machine::{Engine, Work};
 use crate::{Data, Millis};
 
 /// The state cannot see config files, so it keeps the last use of their tokens for this long.

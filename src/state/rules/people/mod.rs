@@ -11,8 +11,8 @@ use alloc::string::String;
 
 use crate::channel::connections::Sealed;
 use crate::command::reply::{RequestOutcome, RequestRejection};
+use crate::engine::{Engine, Work};
 use crate::limits::STORED_SETTINGS_MAX;
-use crate::machine::{Engine, Work};
 
 pub use records::access::{
     AccessRequest, CredentialId, CredentialRecord, CredentialRecords, FileToken,

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use crate::Millis;
 use crate::channel::connections::Sealed;
-use crate::machine::ownership::{GuardedData, owns};
+use crate::engine::ownership::{GuardedData, owns};
 use crate::people::{CredentialRecords, People, PeopleRejection, PeopleRequest};
 
 owns! {

@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 use records::stock::{Margins, PastCost};
 
 use crate::Packed;
+use crate::engine::Engine;
 use crate::limits::PAST_COSTS_MAX;
-use crate::machine::Engine;
 
 impl Engine {
     /// Changes the own cost or the shop's cost from now on.

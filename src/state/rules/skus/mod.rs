@@ -5,40 +5,31 @@
 //! | `texts` | names, barcodes and pictures, and who may set them |
 //! | `costs` | the unit cost, and the earlier ones |
 //! | `stockless` | SKUs without stock, such as services and downloads |
-//! | `merge` | renames a SKU, or merges it into another |
-//! | `sides` | the counts of merged SKUs, and the side that a late report concerns |
-//! | `renames` | looks up the current and the former names of a SKU |
+//! | `renames` | the movements of a rename or a merge |
 //! | `search` | searches and sorts all SKUs |
 
 mod costs;
-mod merge;
 mod owned;
-mod renames;
+pub(crate) mod renames;
 mod search;
-mod sides;
 mod stockless;
 mod texts;
 
 use alloc::string::String;
 
 use crate::Data;
-use crate::machine::{Engine, Work};
+use crate::engine::{Engine, Work};
 
-pub use merge::{SkuMerge, is_of_merge};
+pub use records::skus::SkuMerge;
 pub use records::skus::{SkuEdit, SkuStatus};
+pub use renames::is_of_merge;
 pub use renames::{PreviousSku, Renames};
 pub use search::{SkuOrder, SkuPosition, SkuSearch};
 pub use texts::{Barcodes, SkuText, SkuTexts, TextSource};
 
 impl Data {
-    /// Returns true if a SKU is archived.
-    #[must_use]
-    pub fn is_archived(&self, sku: &str) -> bool {
-        self.stock.get(sku).is_some_and(|stock| stock.status.is_archived)
-    }
-
     /// Refuses a SKU of which nodes may reserve units by themselves.
-    fn check_no_quotas(&self, sku: &str) -> Result<(), String> {
+    pub(crate) fn check_no_quotas(&self, sku: &str) -> Result<(), String> {
         if self.escrow.skus.get(sku).is_none() {
             return Ok(());
         }

@@ -1,6 +1,6 @@
 //! The tables that `skus` owns, and the changes that other areas may make to them.
 
-use crate::machine::ownership::{GuardedData, owns};
+use crate::engine::ownership::{GuardedData, owns};
 use crate::skus::Barcodes;
 
 owns! {

@@ -6,7 +6,7 @@ use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
 
 use super::texts::barcode_key;
-use crate::links::names::composed;
+use crate::names::composed;
 use crate::stock::Stock;
 use crate::{Data, Id};
 

@@ -4,8 +4,9 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::links::catalogue::Description;
-use crate::machine::{Engine, Work};
+use types::catalogue::Description;
+
+use crate::engine::{Engine, Work};
 use crate::{Data, Id, Packed};
 
 pub(super) use records::skus::texts::barcode_key;

@@ -2,21 +2,18 @@
 //! location.
 //!
 //! A *kit* has no stock of its own, so its movements change its components.
-//!
-//! A channel also changes its *listings*, the quantities that it shows, by itself: a shop deducts
-//! its own sales. To *observe* a movement is to note this on the listings, so that the new quantity
-//! is expected.
 
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use crate::engine::data::Data;
+use crate::engine::work::SkuBefore;
+use crate::engine::{Engine, Work};
 use crate::ledger::{Booker, Level, Movement, MovementKind, MovementRejection};
-use crate::listing::{Listing, ListingId, ListingKey, PendingChange};
-use crate::machine::{Engine, Work};
-use crate::notices::SkuBefore;
+use crate::listing::PendingChange;
 use crate::stock::Stock;
-use crate::{Amount, Millis, PackedRef};
+use crate::{Amount, Millis};
 
 /// A movement that is about to be booked.
 pub(crate) struct NewMovement<'a> {
@@ -211,6 +208,22 @@ impl<'a> NewMovement<'a> {
     }
 }
 
+impl SkuBefore {
+    pub(crate) fn of(data: &Data, sku: &str, stock: &Stock) -> Self {
+        let is_blank = stock.is_blank();
+        Self { available: data.sellable(sku, stock), short: data.shortfalls(sku, stock), is_blank }
+    }
+}
+
+impl Work {
+    /// Notes how a SKU was before the command, unless that was noted already.
+    pub(crate) fn record(&mut self, data: &Data, sku: &str, stock: &Stock) {
+        if !self.before.contains_key(sku) {
+            self.before.insert(sku.to_string(), SkuBefore::of(data, sku, stock));
+        }
+    }
+}
+
 impl Engine {
     /// Records a movement. If a stock count already includes it, the units on hand stay as they
     /// are.
@@ -335,170 +348,6 @@ impl Engine {
             self.short.remove(sku);
         }
     }
-
-    /// Notes which listings a movement may have changed on their channel.
-    pub(crate) fn observe(&mut self, movement: &NewMovement<'_>) {
-        self.record_on_hand(movement);
-        self.record_on_sale(movement);
-        if !movement.is_reported {
-            self.record_for_master(movement);
-        }
-    }
-
-    /// Notes stock that came, left or was counted, whoever reported it. A channel that shows the stock on hand may have
-    /// changed its quantity already, may do so later, or may need a push. Only a reading can tell.
-    pub(crate) fn record_on_hand(&mut self, movement: &NewMovement<'_>) {
-        let Some(sign) = movement.kind.on_hand_sign() else { return };
-        for (sku, units) in movement.moves() {
-            for id in self.listed_at(sku, movement.location) {
-                if self.data.shows_on_hand(id.channel()) {
-                    self.record_own_move(&id, sign * units, movement.occurred);
-                }
-            }
-        }
-    }
-
-    /// Notes units that a channel itself took off sale or put back. It does that with its own sales and returns.
-    pub(crate) fn record_on_sale(&mut self, movement: &NewMovement<'_>) {
-        self.move_drafts(movement);
-        self.explain_moved(movement);
-        let Some(channel) = movement.channel else { return };
-        let Some(channel_state) = self.data.channels.get(channel) else { return };
-        if movement.occurred.is_some_and(|at| channel_state.is_before(at)) {
-            return;
-        }
-        let sign = match movement.kind {
-            MovementKind::Sale | MovementKind::Transfer => -1,
-            MovementKind::Cancellation
-            | MovementKind::Return
-            | MovementKind::Receipt
-            | MovementKind::Adjustment => 1,
-            _ => return,
-        };
-        let shows_on_hand = channel_state.definition.shows_on_hand();
-        let is_sale = movement.kind == MovementKind::Sale;
-        let at = movement.ordered_at.filter(|_| is_sale).or(movement.occurred);
-        let at = self.data.own_time(channel, at);
-        let moved = self.moved_by(channel, movement);
-        let paced = if is_sale { paced(movement, &moved) } else { None };
-        let now = self.data.now;
-        for (id, units) in &moved {
-            let (units, is_paced) = (sign * units, paced == Some(id));
-            if shows_on_hand && !is_paced {
-                continue;
-            }
-            let is_uncertain = units < 0 && is_uncertain(movement, id, &moved);
-            // One change for both, because each unpacks the listing and packs it again.
-            let rest = self.change_listing(id, |listing| {
-                // A first count is a level, so any order explains it.
-                let at = at.filter(|_| !listing.discrepancy.is_uncounted());
-                if is_paced {
-                    listing.velocity.sold = listing.velocity.sold.saturating_add(sold(movement));
-                }
-                match (shows_on_hand, is_uncertain) {
-                    (true, _) => None,
-                    (false, true) => Some(-listing.maybe_sold(-units, at, now)),
-                    (false, false) => Some(listing.moved(units, at, now)),
-                }
-            });
-            if let Some(rest) = rest.flatten() {
-                self.record_explained(id, units, rest, at);
-            }
-        }
-    }
-
-    /// Notes that a channel did not make these sales at the booking's location, as was assumed, but at another one.
-    pub(crate) fn record_sold_elsewhere(&mut self, order: &str, movement: &NewMovement<'_>) {
-        let Some(channel) = movement.channel else { return };
-        // An order without a location is requested when it arrives.
-        let request = self.data.reloads.get(&(channel.into(), order.into()));
-        let arrived = request.map(|request| request.since);
-        let at = self.data.own_time(channel, movement.ordered_at.or(movement.occurred));
-        let moved = self.moved_by(channel, movement);
-        for (id, units) in &moved {
-            if is_uncertain(movement, id, &moved) {
-                continue;
-            }
-            let existing = self.data.channels.get(channel).zip(self.data.listing_at(id));
-            let Some((channel, listing)) = existing else { continue };
-            let (terms, now) = (self.reading_terms(channel, &listing), self.data.now);
-            let included = self.change_listing(id, |listing| {
-                let included = listing.retract_sale(*units, at, arrived, terms, now);
-                listing.range.recheck_hidden_drafts();
-                included
-            });
-            if let Some(included @ 1..) = included {
-                self.exclude_sales(id, included, at);
-            }
-        }
-        if let Some(id) = paced(movement, &moved) {
-            self.change_listing(id, |listing| {
-                listing.velocity.sold = listing.velocity.sold.saturating_sub(sold(movement));
-            });
-        }
-    }
-
-    /// The listings that the channel may lower itself, and by how many units. Units that it sold at another
-    /// location, such as a shop, are not in these quantities.
-    pub(crate) fn moved_by(
-        &self,
-        channel: &str,
-        movement: &NewMovement<'_>,
-    ) -> Vec<(ListingId, i64)> {
-        // A channel that knows the components of a kit takes them off sale too.
-        let parts = movement.moves().filter(|(part, _)| *part != movement.sku);
-        let all = parts.chain(core::iter::once((movement.sku, movement.quantity)));
-        let places = all.flat_map(|(sku, units)| {
-            self.meant(channel, sku, movement.location, movement.listing)
-                .into_iter()
-                .map(move |id| (id, units))
-        });
-        places.collect()
-    }
-
-    /// The listings that a movement on a channel is about, among those of the SKU that sell from its site: the one with
-    /// this id. If it names none of them, it may be any, and only readings can tell.
-    pub(crate) fn meant(
-        &self,
-        channel: &str,
-        sku: &str,
-        site: &str,
-        id: Option<&str>,
-    ) -> Vec<ListingId> {
-        let Some(channel_state) = self.data.channels.get(channel) else { return Vec::new() };
-        let distance = |listing: &PackedRef<'_, Listing>| {
-            channel_state.distance(&channel_state.placed(listing), site)
-        };
-        let mut found: Vec<_> = self
-            .data
-            .listed_on(channel, sku)
-            .filter_map(|(key, listing)| {
-                distance(&listing).map(|distance| (key, listing, distance))
-            })
-            .collect();
-        let nearest = found.iter().map(|(.., distance)| *distance).min();
-        found.retain(|(.., distance)| Some(*distance) == nearest);
-        if found.len() > 1
-            && let Some(id) = id
-        {
-            let is_named = |(_, listing, _): &(ListingKey, PackedRef<'_, Listing>, u8)| {
-                listing.get().spec.ids().any(|candidate| candidate == id)
-            };
-            if found.iter().any(is_named) {
-                found.retain(is_named);
-            }
-        }
-        found.into_iter().map(|(key, ..)| ListingId { key, sku: sku.into() }).collect()
-    }
-}
-
-/// The listing whose velocity follows a sale: the first one of the sold SKU.
-fn paced<'a>(movement: &NewMovement<'_>, moved: &'a [(ListingId, i64)]) -> Option<&'a ListingId> {
-    moved.iter().map(|(id, _)| id).find(|ListingId { sku, .. }| *sku == movement.sku)
-}
-
-fn sold(movement: &NewMovement<'_>) -> u64 {
-    u64::try_from(movement.quantity).unwrap_or(0)
 }
 
 fn booker(work: &Work, movement: &NewMovement<'_>) -> Option<Booker> {
@@ -506,19 +355,4 @@ fn booker(work: &Work, movement: &NewMovement<'_>) -> Option<Booker> {
         Some(channel) if movement.is_reported => Some(Booker::Channel(channel.into())),
         _ => work.token.clone().map(Booker::Token),
     }
-}
-
-/// Returns true for a listing that the channel may or may not have lowered: that of a kit's component, or one of several.
-fn is_uncertain(
-    movement: &NewMovement<'_>,
-    ListingId { sku, .. }: &ListingId,
-    all: &[(ListingId, i64)],
-) -> bool {
-    let has_several = || {
-        all.iter()
-            .filter(|(ListingId { sku: listed_sku, .. }, _)| listed_sku == sku)
-            .nth(1)
-            .is_some()
-    };
-    *sku != movement.sku || has_several()
 }

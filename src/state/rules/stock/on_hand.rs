@@ -9,36 +9,21 @@
 //! SKU that was counted. That count includes no movement of the other SKU.
 
 use alloc::boxed::Box;
-use alloc::vec::Vec;
 
-use crate::changes::{WAS_COUNTED, later_than};
+use records::changes::undo::later_than;
+use records::notices::NoticeEvent;
+
+use crate::engine::data::Data;
+use crate::engine::{Engine, Work};
 use crate::ledger::{
     Level, LevelCount, MovementKind, MovementRejection, Occurrence, RetainedCount, SkuAt,
 };
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
-use crate::notices::NoticeEvent;
 use crate::stock::booking::NewMovement;
 use crate::{Amount, Millis};
 
+pub(crate) const WAS_COUNTED: &str = "the last count has this movement already";
+
 impl Data {
-    /// The recent counts of a level, also those whose change is undone.
-    pub(crate) fn counts(&self, sku: &str, location: &str) -> Vec<RetainedCount> {
-        self.level(sku, location).map(|mut level| level.take_counts()).unwrap_or_default()
-    }
-
-    /// Returns true unless the change of a count is undone.
-    pub(crate) fn stands(&self, count: &LevelCount) -> bool {
-        self.changes.by_id().get(&count.index).is_none_or(|change| change.undo.is_none())
-    }
-
-    /// The newest count of a level that stands.
-    #[must_use]
-    pub fn standing_count(&self, sku: &str, location: &str) -> Option<LevelCount> {
-        let counts = self.counts(sku, location).into_iter().map(|retained| retained.count);
-        counts.filter(|count| self.stands(count)).max_by_key(|count| count.at)
-    }
-
     /// Returns true if a level has unfound units, or is in doubt and no later count stands.
     #[must_use]
     pub fn needs_count(&self, level: &Level) -> bool {

@@ -4,11 +4,12 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use crate::allocation::kit_shares::KitUnits;
+use records::order::OrderId;
+
 use crate::collections::buckets::Buckets;
 use crate::collections::dedup::{Expiring, Seen};
-use crate::machine::ownership::{GuardedData, owns};
-use crate::order::OrderId;
+use crate::engine::ownership::{GuardedData, owns};
+use crate::limits::ORDER_KEEP_MS;
 use crate::stock::Stock;
 use crate::stock::escrow::Quotas;
 use crate::stock::kits::{Kits, Parts};
@@ -23,11 +24,13 @@ owns! {
     returns_mut => returns: Expiring<OrderId, SaleReturns>,
     reservations_mut => reservations: Expiring<String, Reservation>,
     escrow_mut => escrow: Quotas,
+    stock_moves_mut => stock_moves: Expiring<(Id, Id), bool>,
 }
 
 impl GuardedData {
-    /// Forgets the ids of old requested movements.
+    /// Forgets the ids of old movements, whether reported or requested.
     pub(crate) fn expire_movement_ids(&mut self, now: Millis) {
+        self.stock_moves_mut().expire(now, |_| 0);
         self.recorded_movements_mut().expire(now, |_| 0);
     }
 
@@ -41,11 +44,6 @@ impl GuardedData {
         self.reservations_mut().expire(now, |reservation| reservation.retained_until(now));
     }
 
-    /// The shares of kits, which are stored with their recipes and belong to `allocation`.
-    pub(crate) const fn kit_shares_mut(&mut self) -> &mut Buckets<String, KitUnits> {
-        &mut self.kits_mut().shares
-    }
-
     /// Replaces all recipes by those that a merge of SKUs has rewritten.
     pub(crate) fn replace_kits(&mut self, kits: Kits) {
         *self.kits_mut() = kits;
@@ -54,16 +52,6 @@ impl GuardedData {
     /// Removes a SKU that was merged into another.
     pub(crate) fn remove_sku(&mut self, sku: &str) -> Option<Arc<Stock>> {
         self.stock_mut().remove(sku)
-    }
-
-    /// The record of a SKU, in which several areas keep fields. Creates it if it is new.
-    pub(crate) fn sku_entry(&mut self, sku: Id) -> &mut Stock {
-        Arc::make_mut(self.stock_mut().entry(sku))
-    }
-
-    /// The record of an existing SKU.
-    pub(crate) fn sku_mut(&mut self, sku: &Id) -> Option<&mut Stock> {
-        self.stock_mut().get_mut(sku).map(Arc::make_mut)
     }
 
     /// Sets the components of a kit.
@@ -94,5 +82,15 @@ impl GuardedData {
     pub(crate) fn forget_movement(&mut self, key: &Key) {
         self.recorded_movements_mut().remove(key);
         self.forget_movement_summary(key);
+    }
+
+    /// Removes and returns the oldest ids of recorded stock moves beyond `moves_max`.
+    pub(crate) fn evict_stock_moves(
+        &mut self,
+        moves_max: usize,
+        now: Millis,
+    ) -> Vec<((Id, Id), bool)> {
+        let waits = |is_recorded: &bool, _| (!is_recorded).then_some(now + ORDER_KEEP_MS);
+        self.stock_moves_mut().take_surplus(moves_max, waits)
     }
 }

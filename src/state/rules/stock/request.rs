@@ -11,42 +11,20 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use crate::changes::later_than;
+use records::changes::undo::later_than;
+
 use crate::collections::dedup::{KeyMeaning, Seen};
-use crate::command::reply::{RequestOutcome, RequestRejection};
+use crate::command::reply::RequestRejection;
 use crate::command::{MovementRequest, Movements, StockCount};
+use crate::engine::{Engine, Work};
 use crate::ledger::{LevelCount, MovementKind, MovementRejection, is_quantity};
 use crate::listing::Evidence;
-use crate::machine::answers::{RequestKind, StoredResponse};
-use crate::machine::{Engine, Work};
 use crate::stock::Stock;
 use crate::stock::booking::NewMovement;
 use crate::stock::kits::Parts;
-use crate::{Amount, Key, Millis, MovementOutcome, Reply, Stamp, limits};
+use crate::{Amount, Key, Millis, MovementOutcome, Stamp, limits};
 
 impl Engine {
-    /// Carries out a request, once per idempotency key.
-    pub fn once(
-        &mut self,
-        work: &mut Work,
-        kind: RequestKind,
-        idempotency: Option<(Key, Key)>,
-        done: impl FnOnce(&mut Self, &mut Work) -> RequestOutcome,
-    ) -> Reply {
-        if let Some((key, body)) = idempotency
-            && let Some(response) = self.data.responses.get(&key)
-        {
-            return if response.body == body { response.reply } else { Reply::KeyReused };
-        }
-        let answer = done(self, work);
-        let reply = Reply::Answered { index: work.stamp.index, answer };
-        if let Some((key, body)) = idempotency {
-            let response = StoredResponse { body, reply: reply.clone(), time: work.stamp.now };
-            self.data.keep_response(kind, key, &response);
-        }
-        reply
-    }
-
     /// Books requested movements, once per id.
     pub fn movements(
         &mut self,

@@ -10,13 +10,13 @@ use alloc::vec::Vec;
 use crate::collections::dedup::Expiring;
 use crate::command::reply::{Lacking, RequestOutcome, RequestRejection};
 use crate::command::{Confirm, HoldLine, UnitsToHold};
+use crate::engine::{Engine, Work};
 use crate::ledger::MovementKind;
 use crate::limits::{
     QUANTITY_MAX, RESERVATION_KEEP_MS, RESERVATION_LINES_MAX, RESERVATION_TTL_MAX_MS,
     RESERVATION_TTL_MIN_MS, RESERVATIONS_MAX,
 };
 use crate::locations::LocationKind;
-use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
 use crate::stock::kits::Parts;
 use crate::{Amount, Millis};

@@ -10,12 +10,12 @@ use alloc::vec::Vec;
 
 use records::changes::actions::TakenReturn;
 use records::changes::undo::Moved;
+use records::order::{Order, OrderId, OrderLine};
 
+use crate::engine::{Engine, Work};
 use crate::ledger::{Movement, MovementKind, MovementRejection};
 use crate::limits::{ORDER_KEEP_MS, ORDER_RETURNS_MAX, QUANTITY_MAX, RETURNED_ORDERS_MAX};
 use crate::locations::LocationKind;
-use crate::machine::{Engine, Work};
-use crate::order::{Order, OrderId, OrderLine};
 use crate::stock::booking::NewMovement;
 use crate::{Data, Reply};
 

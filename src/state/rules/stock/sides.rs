@@ -6,10 +6,10 @@
 
 use alloc::vec::Vec;
 
+use crate::engine::Engine;
+use crate::engine::order_index::OrderSet;
 use crate::ledger::{Level, RetainedCount, SkuAt};
 use crate::limits::SIDE_SOURCES_MAX;
-use crate::machine::Engine;
-use crate::order::OrderSet;
 use crate::stock::Stock;
 use crate::stock::booking::NewMovement;
 use crate::{Data, Id};
@@ -18,7 +18,7 @@ pub(super) use records::skus::sides::MergeSide;
 
 impl Data {
     /// The side of a merged SKU that a report concerns, or else the SKU at this log index.
-    pub(crate) fn side_of(&self, sku: &str, movement: &NewMovement<'_>, index: u64) -> SkuAt {
+    pub(super) fn side_of(&self, sku: &str, movement: &NewMovement<'_>, index: u64) -> SkuAt {
         let merges = self
             .names
             .renames
@@ -39,7 +39,7 @@ impl Data {
 
 impl Engine {
     /// Describes a SKU that is merged in this log entry.
-    pub(super) fn merge_side(&self, sku: &Id, stock: &Stock, index: u64) -> MergeSide {
+    pub(crate) fn merge_side(&self, sku: &Id, stock: &Stock, index: u64) -> MergeSide {
         let (mut listings, mut lines) = (Vec::new(), Vec::new());
         for (key, listing) in stock.listings.iter() {
             listings.extend(listing.spec.ids().map(|id| (key.channel().into(), id.into())));
@@ -64,7 +64,7 @@ impl Engine {
 }
 
 /// The counts of a merged level.
-pub(super) fn merged_counts(
+pub(crate) fn merged_counts(
     [from, into]: &[MergeSide; 2],
     source: &Level,
     target: &Level,

@@ -12,10 +12,10 @@ use super::booking::NewMovement;
 use super::kits::Parts;
 use crate::Amount;
 use crate::command::MovementRequest;
+use crate::engine::Engine;
+use crate::engine::order_index::OrderSet;
 use crate::ledger::MovementKind;
 use crate::limits::SOLD_RECIPES_MAX;
-use crate::machine::Engine;
-use crate::order::OrderSet;
 
 pub(crate) use records::stock::kits::SoldKits;
 

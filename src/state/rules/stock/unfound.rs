@@ -5,11 +5,11 @@
 
 use alloc::vec::Vec;
 
+use crate::engine::data::Data;
+use crate::engine::{Engine, Work};
 use crate::ledger::MovementKind;
 use crate::limits::CLOCKS_APART_MS;
 use crate::listing::{Evidence, Wait};
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
 use crate::{Amount, Millis};
 

@@ -6,12 +6,13 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use records::changes::undo::later_than;
+
 use super::drift::{Answered, Edit, ShopDecision};
-use crate::changes::later_than;
+use crate::engine::{Engine, Work};
 use crate::ledger::{MovementKind, MovementRejection, Occurrence};
 use crate::limits::CLOCK_AHEAD_MS;
 use crate::listing::{Counted, ListingId, Overlap};
-use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
 use crate::{Millis, Reply};
 
@@ -79,7 +80,7 @@ impl Engine {
         } else {
             self.end_dispute(work, &id.sku, location);
         }
-        self.data.drifts_mut().forget(id);
+        self.data.forget_drift(id);
         Reply::Done
     }
 
@@ -125,7 +126,7 @@ impl Engine {
         }
         if previous.units > 0
             && previous.kept == 0
-            && let Some(answered) = self.data.drifts_mut().answered.get_mut(id)
+            && let Some(answered) = self.data.answered_mut(id)
         {
             answered.replaced = previous;
         }
@@ -145,7 +146,7 @@ impl Engine {
                 && old.edit.units <= units
                 && old.edit.found_at.is_some_and(|found_at| at <= found_at + CLOCK_AHEAD_MS)
         };
-        let answered = self.data.drifts_mut().answered.get_mut(id).filter(|old| is_restock(old));
+        let answered = self.data.answered_mut(id).filter(|old| is_restock(old));
         let Some(edit) = answered.map(|old| core::mem::take(&mut old.replaced)) else { return };
         if self.data.settled_edit(id).units == 0
             && !self.data.is_counted_since(id, edit.found_at, None)
@@ -278,20 +279,6 @@ impl Engine {
         self.add_to_change(work, change, first);
     }
 
-    /// Keeps an ended question for the undo of a change.
-    pub(super) fn keep_question(
-        &mut self,
-        id: &ListingId,
-        change: u64,
-        edit: Edit,
-        adjustment: i64,
-    ) {
-        // A surplus was set back, and must not return to sale by an undo.
-        let (edit, now) = (Edit { kept: edit.kept.min(0), ..edit }, self.data.now);
-        let answered = Answered { change, edit, adjustment, replaced: Edit::default() };
-        self.data.drifts_mut().keep_answered(id, answered, now);
-    }
-
     /// Keeps released units as an answered question, so that an undo takes them off sale again.
     pub(super) fn keep_released(&mut self, work: &mut Work, id: &ListingId, units: i64) {
         let (change, now) = (work.stamp.index, work.stamp.now);
@@ -305,7 +292,7 @@ impl Engine {
         let all = self.data.drifts.answered.entries().iter();
         let own = all.filter(|(_, old)| old.change == change).map(|(id, old)| (id.clone(), *old));
         for (id, Answered { edit, adjustment, .. }) in own.collect::<Vec<_>>() {
-            self.data.drifts_mut().answered.remove(&id);
+            self.data.forget_answered(&id);
             if self.data.is_counted_since(&id, edit.found_at.map(|at| at + 1), None) {
                 continue;
             }

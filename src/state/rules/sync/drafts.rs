@@ -3,15 +3,15 @@
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
+use records::channel::Channel;
+use records::channel::connections::Stage;
+
 use crate::Millis;
-use crate::channel::Channel;
-use crate::channel::connections::Stage;
-use crate::ledger::MovementKind;
+use crate::engine::order_index::OrderSet;
+use crate::engine::{Engine, Work};
 use crate::limits::{LEVEL_MAX, QUANTITY_MAX};
 use crate::listing::{Class, CommittedReading, Listing, ListingId, PendingChange};
-use crate::machine::{Engine, Work};
-use crate::order::{Order, OrderLine, OrderSet};
-use crate::stock::booking::NewMovement;
+use crate::order::{Order, OrderLine};
 
 impl Engine {
     /// Applies the committed units of a reading that was requested at log index `intent`. Its quantity is applied next.
@@ -79,34 +79,6 @@ impl Engine {
             false
         });
         waiting
-    }
-
-    /// Adapts the drafts to a movement of an order, before its units become open.
-    pub(crate) fn move_drafts(&mut self, movement: &NewMovement<'_>) {
-        let Some(name) = movement.channel else { return };
-        let may_matter = match movement.kind {
-            MovementKind::Sale => self.counts(name).held > 0,
-            MovementKind::Cancellation | MovementKind::Fulfilment => true,
-            _ => false,
-        };
-        if !may_matter {
-            return;
-        }
-        let Some(channel) = self.data.channels.get(name) else { return };
-        let opens = movement.occurred.is_none_or(|at| !channel.is_before(at));
-        let (units, placed) = (movement.quantity, movement.ordered_at.or(movement.occurred));
-        for id in self.meant(name, movement.sku, movement.location, movement.listing) {
-            if self.data.listing_at(&id).is_some_and(|listing| listing.range.may_have_drafts()) {
-                self.change_listing(&id, |listing| match movement.kind {
-                    MovementKind::Sale => listing.range.sell_drafts(units, placed, opens),
-                    // The confirmation of a push would replace the adapted quantity.
-                    MovementKind::Cancellation if opens && listing.push.in_flight().is_none() => {
-                        listing.range.restore_drafts(units);
-                    }
-                    _ => listing.range.recheck_hidden_drafts(),
-                });
-            }
-        }
     }
 
     /// The units of known orders that the channel has not shipped from a listing. A kit commits only its own listing.

@@ -1,17 +1,16 @@
-//! Stores the questions about listings, and derives the units that they keep off sale.
+//! The questions about listings as a person sees them, and the adjustments that their answers make.
 //!
-//! Listings that show the same shared stock can have a question each. Their numbers do not add up: the lowest one holds.
-//! Example: the stock is 10, and both shops show 4. So 6 units are *withheld*, and accepting either question ends both.
+//! `listings::questions` stores them, and derives the units that they keep off sale.
 
 use alloc::vec::Vec;
 
 use crate::Millis;
 use crate::allocation::sums::spread;
 use crate::command::WriteOrigin;
+use crate::engine::data::Data;
+use crate::engine::{Engine, Work};
 use crate::limits::DRIFT_MIN;
-use crate::listing::{Listing, ListingId, ListingKey};
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
+use crate::listing::ListingId;
 
 pub use records::sync::drift::{Answered, AskReason, Drift, Drifts, Edit, ShopDecision};
 
@@ -45,21 +44,6 @@ pub struct Question {
 }
 
 impl Data {
-    /// The units that stay off sale everywhere for the question about a listing, beyond those of older questions.
-    #[must_use]
-    pub fn withheld(&self, key: &ListingKey, sku: &str) -> i64 {
-        if self.drifts.by_listing.entries().is_empty() {
-            return 0;
-        }
-        let id = ListingId { key: key.clone(), sku: sku.into() };
-        let edit = self.settled_edit(&id);
-        if edit.withheld == 0 {
-            return 0;
-        }
-        let held = self.held_before(&id, edit);
-        edit.off_sale(held) - held
-    }
-
     /// Converts the questions and opening counts of earlier formats.
     pub fn upgrade_questions(&mut self) {
         self.drifts.upgrade();
@@ -68,75 +52,6 @@ impl Data {
                 channel.counted_at = connection.opened;
             }
         }
-    }
-
-    /// The units by which only this listing differs from the ledger until its question is answered.
-    #[must_use]
-    pub fn kept(&self, key: &ListingKey, sku: &str) -> i64 {
-        if self.drifts.by_listing.entries().is_empty() {
-            return 0;
-        }
-        self.settled_edit(&ListingId { key: key.clone(), sku: sku.into() }).own_units()
-    }
-
-    /// The edit of a listing whose wait for orders is over; the default without one.
-    pub(super) fn settled_edit(&self, id: &ListingId) -> Edit {
-        self.drifts.by_listing.get(id).map(|drift| drift.edit).unwrap_or_default()
-    }
-
-    /// The edit that a person is asked about: the settled one, followed by a surplus that still waits for orders.
-    pub(super) fn asked_edit(&self, id: &ListingId, settled: Edit) -> Edit {
-        self.last_edits(id, settled).1
-    }
-
-    /// The edit before the newest waiting surplus, if there is one, and the [asked](Self::asked_edit) edit.
-    pub(super) fn last_edits(&self, id: &ListingId, settled: Edit) -> (Edit, Edit) {
-        let first = (Edit::default(), settled);
-        let listing = self.listing_at(id).filter(|listing| self.is_edited(id, listing));
-        let Some(listing) = listing else { return first };
-        let waiting = listing.discrepancy.unexplained().edits();
-        waiting
-            .filter(|found| found.units > 0 && !listing.may_excuse(found))
-            .fold(first, |(_, edit), found| (edit, edit.then(found)))
-    }
-
-    /// Returns true if a listing's differences are edits: its shop gets the quantities of a counted SKU.
-    pub(super) fn is_edited(&self, id: &ListingId, listing: &Listing) -> bool {
-        let channel = self.channels.get(id.channel());
-        channel.is_some_and(|channel| channel.sells() && channel.definition.receives_pushes())
-            && !listing.discrepancy.is_uncounted()
-    }
-
-    /// The listings that show the same stock as this one, including it. A share of split stock is a stock of its own.
-    pub(super) fn same_stock(&self, id: &ListingId) -> Vec<ListingId> {
-        let stock = self.stock.get(id.sku.as_str()).filter(|_| !self.is_split(&id.sku));
-        let all = || stock.into_iter().flat_map(|stock| stock.listings.packed());
-        let Some((key, own)) = all().find(|(key, _)| *key == id.key) else {
-            return alloc::vec![id.clone()];
-        };
-        let sources = self.sources_of(&key, &own);
-        all()
-            .filter(|(other, listing)| {
-                *other == key
-                    || !self.shows_on_hand(other.channel())
-                        && self.sources_of(other, listing) == sources
-            })
-            .map(|(key, _)| ListingId { key, sku: id.sku.clone() })
-            .collect()
-    }
-
-    /// The units that the older questions about the same stock withhold.
-    pub(super) fn held_before(&self, id: &ListingId, edit: Edit) -> i64 {
-        let all = self.same_stock(id).into_iter().filter(|other| other != id);
-        let mut older: Vec<_> = all.map(|other| (self.settled_edit(&other), other)).collect();
-        older.retain(|(other, key)| (other.found_at, key) < (edit.found_at, id));
-        older.sort_by_key(|(other, _)| other.found_at);
-        older.iter().fold(0, |held, (other, _)| other.off_sale(held))
-    }
-
-    /// The units that all questions about the stock of a listing withhold.
-    pub(super) fn withheld_of_stock(&self, id: &ListingId) -> i64 {
-        self.same_stock(id).iter().map(|other| self.withheld(&other.key, &other.sku)).sum()
     }
 
     /// The locations of an adjustment. Missing units come off them as an order's would, and a surplus goes to the first.
@@ -261,32 +176,5 @@ impl Engine {
                 self.put_edit(work, &other, change(edit, self.data.held_before(&other, edit)));
             }
         }
-    }
-
-    /// Replaces the settled edit of a listing, and reallocates its SKU. The question keeps its number unless its units change,
-    /// so that one which another program repeats can be answered.
-    pub(super) fn put_edit(&mut self, work: &mut Work, id: &ListingId, settled: Edit) {
-        let settled = if settled.adjustment(0) == 0 { Edit::default() } else { settled };
-        let before = self.data.drifts.by_listing.get(id).copied();
-        let units = self.data.asked_edit(id, settled).adjustment(0);
-        if before.map_or((0, Edit::default()), |drift| (drift.units, drift.edit))
-            == (units, settled)
-        {
-            return;
-        }
-        let withheld = self.data.withheld(&id.key, &id.sku);
-        let drifts = self.data.drifts_mut();
-        match drifts.by_listing.get_mut(id).filter(|drift| drift.units == units && units != 0) {
-            Some(drift) => drift.edit = settled,
-            None => {
-                drifts.store(id, Drift { number: 0, units, since: work.stamp.now, edit: settled });
-            }
-        }
-        // In `split`, withheld units come off the listing's own share, and return to it.
-        let freed = withheld - self.data.withheld(&id.key, &id.sku);
-        if freed != 0 {
-            work.shares.charge(&id.sku, &id.key, freed);
-        }
-        work.touch(&id.sku, None);
     }
 }

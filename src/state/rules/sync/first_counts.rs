@@ -10,29 +10,17 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use crate::engine::catalogue_index::EntrySet;
+use crate::engine::order_index::OrderSet;
+use crate::engine::{Engine, Work};
 use crate::ledger::{LevelCount, MovementKind};
 use crate::limits::{CLOCKS_APART_MS, FIRST_COUNT_MAX, FIRST_COUNT_OPEN_MS, LOOKED_AT_ONCE_MAX};
-use crate::links::catalogue::EntrySet;
 use crate::listing::{CountNote, Counted, Listing, ListingId};
-use crate::machine::{Engine, Work};
-use crate::order::OrderSet;
 use crate::stock::Stock;
 use crate::stock::booking::NewMovement;
 use crate::{Data, Id};
 
 impl Data {
-    /// The ledger locations that a listing draws from.
-    pub(crate) fn sources_at(
-        &self,
-        ListingId { key, .. }: &ListingId,
-        listing: &Listing,
-    ) -> &[String] {
-        self.channels
-            .get(key.channel())
-            .map(|channel| channel.sources_of(listing))
-            .unwrap_or_default()
-    }
-
     /// The listing that recently gave the current count of a level, and the counted units.
     fn first_count_at(&self, sku: &str, location: &str) -> Option<(ListingId, i64)> {
         let count = self.level(sku, location)?.count;
@@ -255,7 +243,7 @@ impl Engine {
     ) {
         let (sku, stamp, shown) =
             (id.sku.as_str(), work.stamp, listing.range.shown_with_drafts().unwrap_or(0));
-        self.data.drifts_mut().forget(id);
+        self.data.forget_drift(id);
         self.change_listing(id, |listing| {
             listing.discrepancy.give_first_count(stamp.now);
         });
@@ -266,11 +254,11 @@ impl Engine {
         let replaces = self.replaces_count(sku, listing, sources);
         let difference = match given {
             Some((_, (higher, _))) if surplus < 0 && replaces => {
-                self.data.drifts_mut().put(&higher, -surplus, stamp.now);
+                self.data.put_drift(&higher, -surplus, stamp.now);
                 surplus
             }
             Some((_, (_, units))) if !replaces => {
-                self.data.drifts_mut().put(id, unsold.min(shown - units).max(0), stamp.now);
+                self.data.put_drift(id, unsold.min(shown - units).max(0), stamp.now);
                 return;
             }
             _ => unsold,

@@ -10,9 +10,9 @@
 
 use alloc::vec::Vec;
 
+use crate::engine::data::Data;
+use crate::engine::{Engine, Work};
 use crate::listing::{Class, Listing, ListingId, PendingChange};
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
 use crate::order::{CloseAs, LineImage, OrderId};
 use crate::{Millis, limits};
 

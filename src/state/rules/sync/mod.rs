@@ -2,7 +2,7 @@
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | `listings` | changes a listing, and schedules its push |
+//! | `schedule` | schedules the push of a listing |
 //! | `pushes` | decides pushes and readings, and applies their outcomes |
 //! | `remarks` | outcomes that qualify another outcome of the same listing |
 //! | `owners` | the node that pushes; pauses, retries, scheduled readings and the end of a poll |
@@ -18,29 +18,30 @@
 //! | `drafts` | units that a channel has committed without an order |
 //! | `checkout` | holds that a shop requests before a payment |
 //! | `test_push` | tests a channel by lowering and restoring one listing |
-//! | `dues`, `due_listings` | derived indexes of waiting listings |
+//! | `uncounted` | the quantity of an uncounted listing whose unlink is taken back |
+//! | `restored` | the wait for orders after a restore |
 //! | `owned` | the tables that only this area may change directly |
 
 pub mod checkout;
 mod decisions;
 mod drafts;
 pub mod drift;
-mod due_listings;
-pub(crate) mod dues;
 pub mod edits;
 pub(crate) mod explaining;
 pub mod first_counts;
 pub mod held;
-mod listings;
 mod owned;
 pub(crate) mod owners;
 mod polls;
 pub(crate) mod pushes;
 mod remarks;
+mod restored;
+mod schedule;
 mod test_push;
+mod uncounted;
 pub mod unshipped;
 pub mod waiting;
 pub mod writers;
 
-pub use due_listings::DueListings;
+pub use crate::engine::due_listings::DueListings;
 pub use pushes::PushReport;

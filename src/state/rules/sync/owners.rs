@@ -8,10 +8,11 @@
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use super::polls::lists_within_ms;
-use crate::channel::{Lanes, Owner, Paused, Reading};
+use records::channel::{Lanes, Owner, Paused, Reading};
+
+use crate::engine::{Engine, Work, shortened};
 use crate::listing::{Class, Listing, ListingId, PendingChange, Unexplained};
-use crate::machine::{Engine, Work};
+use crate::listings::expecting::lists_within_ms;
 use crate::{Millis, NodeId, Reply, Stamp, limits};
 
 /// Checks for drift pause once a channel has used this part (1/n) of its daily calls, for whatever purpose.
@@ -345,14 +346,6 @@ impl Engine {
             work.touch(&id.sku, None);
         }
     }
-}
-
-/// Cuts a reason to the length that is kept.
-pub(crate) fn shortened(mut reason: String) -> String {
-    while reason.len() > limits::REASON_LEN_MAX {
-        reason.pop();
-    }
-    reason
 }
 
 pub(super) fn unknown(channel: &str) -> Reply {

@@ -6,10 +6,12 @@
 
 use alloc::string::String;
 
-use crate::channel::Channel;
-use crate::channel::connections::Stage;
+use records::channel::Channel;
+use records::channel::connections::Stage;
+
+use crate::engine::Engine;
 use crate::listing::Difference;
-use crate::machine::Engine;
+use crate::listings::expecting::lists_within_ms;
 use crate::order::OrderId;
 use crate::{Millis, limits};
 
@@ -89,14 +91,5 @@ impl Engine {
         let listings = self.checked_by_poll(channel);
         let listings = listings.filter_map(|name| self.data.listing(channel, name));
         listings.filter_map(|listing| listing.discrepancy.unexplained().missing_since()).min()
-    }
-}
-
-/// The longest time that a channel takes to list an order.
-pub(super) fn lists_within_ms(channel: &Channel) -> Millis {
-    if channel.definition.capabilities().lists_at_once {
-        limits::LISTED_AT_ONCE_MS
-    } else {
-        channel.lists_within_ms()
     }
 }

@@ -12,19 +12,16 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::cell::Cell;
 
+use records::channel::Channel;
 use types::channel::Capabilities;
 
-use super::explaining::late_by;
-use crate::Reply;
-use crate::channel::Channel;
 use crate::command::origin::Lane;
 use crate::command::reply::{Confirmed, Intended, PushStep};
 use crate::command::{Outcome, Settled};
-use crate::limits;
-use crate::listing::{Class, InFlight, Listing, ListingId, PendingChange, ReadingTerms, sku_of};
-use crate::machine::{Engine, Work};
-use crate::sync::owners::shortened;
+use crate::engine::{Engine, Work, shortened};
+use crate::listing::{Class, InFlight, Listing, ListingId, PendingChange, sku_of};
 use crate::sync::remarks::Remarks;
+use crate::{Reply, limits};
 
 impl Engine {
     /// Decides the next pushes, with the quantities at this position of the log.
@@ -365,19 +362,6 @@ impl Engine {
             && self.data.channels.get(id.channel()).is_some_and(is_hidden)
         {
             self.change_listing(id, |listing| listing.push.require_push());
-        }
-    }
-
-    /// Collects the properties that decide how a reading of this listing is evaluated.
-    pub(crate) fn reading_terms(&self, channel: &Channel, listing: &Listing) -> ReadingTerms {
-        ReadingTerms {
-            timeout_ms: channel.order_timeout_ms(),
-            is_first: self.data.is_outdated(listing),
-            has_writer: channel
-                .second_writer
-                .emptied_at
-                .is_some_and(|at| self.data.now < at + channel.order_timeout_ms()),
-            late_by: late_by(channel),
         }
     }
 

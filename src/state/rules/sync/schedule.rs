@@ -1,4 +1,4 @@
-//! Changes listings, keeps their derived lists current, and schedules their pushes.
+//! Schedules the pushes of listings.
 //!
 //! A *listing* is one quantity that a channel shows for a SKU, and a *push* sets it. `stale` is the
 //! change that waits to be pushed. In *shadow* mode, a quantity is recorded instead of sent.
@@ -6,46 +6,10 @@
 use alloc::vec::Vec;
 
 use crate::allocation::Exposures;
-use crate::listing::{Class, Listing, ListingId, PendingChange};
-use crate::machine::Engine;
-use crate::sync::dues::IndexEntries;
-use crate::sync::explaining::DeferredEdit;
+use crate::engine::Engine;
+use crate::listing::{Class, ListingId, PendingChange};
 
 impl Engine {
-    /// Changes a listing, if it exists, and updates the derived lists.
-    pub(crate) fn change_listing<T>(
-        &mut self,
-        id: &ListingId,
-        change: impl FnOnce(&mut Listing) -> T,
-    ) -> Option<T> {
-        // If there is no such listing, nothing may be copied or written.
-        let listing = self.data.listing_at(id)?;
-        self.change_unpacked(id, listing, change)
-    }
-
-    /// Changes a listing that the caller has already unpacked, stores it, and updates the derived
-    /// lists. `listing` must equal the stored value.
-    fn change_unpacked<T>(
-        &mut self,
-        id: &ListingId,
-        mut listing: Listing,
-        change: impl FnOnce(&mut Listing) -> T,
-    ) -> Option<T> {
-        let stock = self.data.sku_mut(&id.sku)?;
-        let before = IndexEntries::of(&listing);
-        let others = stock.velocity.wrapping_sub(listing.velocity.forecast());
-        let surplus = listing.discrepancy.unexplained().surplus().copied();
-        let result = change(&mut listing);
-        if surplus.as_ref() != listing.discrepancy.unexplained().surplus() {
-            self.deferred_edits.push(DeferredEdit::Surplus(id.clone()));
-        }
-        stock.velocity = others.wrapping_add(listing.velocity.forecast());
-        let after = IndexEntries::of(&listing);
-        stock.listings.insert(&id.key, &listing);
-        self.dues.change(id, before, after);
-        Some(result)
-    }
-
     /// Schedules each listing of a SKU that differs from its target (the quantity that it should
     /// show) or must be read, and unschedules the others. `cause` sets the urgency.
     pub(crate) fn refresh(

@@ -4,9 +4,10 @@
 use alloc::format;
 use alloc::string::String;
 
-use crate::channel::connections::Stage;
+use records::channel::connections::Stage;
+
+use crate::engine::Work;
 use crate::listing::{Class, ListingId, PendingChange, TestStep};
-use crate::machine::Work;
 use crate::{Data, Engine, Millis, Reply};
 
 /// The least quantity of a tested listing. Some channels end a listing at 0.

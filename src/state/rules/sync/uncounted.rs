@@ -4,8 +4,8 @@
 //! listing therefore notes its units, and the undo row keeps them after the listing is gone.
 
 use crate::Millis;
+use crate::engine::Engine;
 use crate::listing::{Listing, ListingId};
-use crate::machine::Engine;
 
 impl Engine {
     /// Notes the units of an uncounted listing before its removal lowers it.
@@ -38,7 +38,7 @@ impl Engine {
 
     /// Applies the first reading of a listing that is leaving, or that an undo has linked again. A count, or a new quantity
     /// in the shop, replaces the noted units. `before` is the listing without that reading.
-    pub(crate) fn read_unlinked_units(&mut self, id: &ListingId, before: &Listing, now: Millis) {
+    pub(super) fn read_unlinked_units(&mut self, id: &ListingId, before: &Listing, now: Millis) {
         let noted = before.discrepancy.uncounted_units();
         let is_first = before.range.shown().is_none() && !before.discrepancy.is_uncounted();
         let was_unlinked = before.removing || noted.is_some();

@@ -9,10 +9,12 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::channel::Channel;
+use records::channel::Channel;
+
+use crate::engine::dues::rank;
+use crate::engine::{Engine, Work};
 use crate::limits::{LOOKED_AT_ONCE_MAX, SETTING_KEEP_MS};
 use crate::listing::{Class, Listing, ListingId, Unexplained, WaitReason};
-use crate::machine::{Engine, Work};
 use crate::{Data, Millis, Reply};
 
 /// The units of one listing that wait for one reason.
@@ -26,16 +28,6 @@ pub struct WaitingUnits {
     pub since: Millis,
     /// Why they stay off sale.
     pub reason: WaitReason,
-}
-
-/// The position of a listing in the index of waiting units. Listings that a poll can help come first.
-pub(super) const fn rank(reason: WaitReason) -> u64 {
-    match reason {
-        WaitReason::OrdersUnread => 0,
-        WaitReason::PollAwaited => 1,
-        WaitReason::PossibleSale => 2,
-        WaitReason::ReportedSale | WaitReason::Transferred => 3,
-    }
 }
 
 impl Engine {

@@ -7,9 +7,9 @@
 use alloc::vec::Vec;
 
 use crate::Millis;
+use crate::engine::{Engine, Work};
 use crate::limits::{ASKED_AFTER_MS, FALLS_TOGETHER_MIN, LISTED_WITHIN_MS};
 use crate::listing::{Listing, ListingId, UNKNOWN_UNITS_MAX};
-use crate::machine::{Engine, Work};
 
 pub use records::sync::writers::SecondWriter;
 
@@ -24,18 +24,6 @@ impl Engine {
             && let Some(channel) = self.data.channel_mut(channel)
         {
             channel.second_writer.seen_at = Some(now);
-        }
-    }
-
-    /// Withdraws the report of a second writer after a late order, if the channel has no missing units or questions left.
-    pub(super) fn withdraw_writer(&mut self, name: &str) {
-        let channel = self.data.channels.get(name);
-        if channel.is_some_and(|channel| channel.second_writer.seen_at.is_some())
-            && self.counts(name).missing == 0
-            && self.data.drifts.of_shop(name).next().is_none()
-            && let Some(channel) = self.data.channel_mut(name)
-        {
-            channel.second_writer = SecondWriter::default();
         }
     }
 

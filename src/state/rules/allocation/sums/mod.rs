@@ -20,39 +20,12 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::Id;
-use crate::channel::Channel;
-use crate::machine::data::Data;
 
 pub(crate) use network::Supplies;
 pub(crate) use placement::Placements;
 pub(crate) use routing::{Reach, Router};
 pub(crate) use shares::{fair_parts, fitted};
 pub use types::channel::{check_sum, is_sum};
-
-impl Data {
-    /// The sums of all channels.
-    pub(crate) fn sums(&self) -> impl Iterator<Item = &[String]> {
-        self.channels.values().flat_map(Channel::sums).map(|(_, sum)| sum)
-    }
-
-    /// Returns true if one of these locations is in some sum.
-    pub(crate) fn is_summed(&self, locations: &[String]) -> bool {
-        self.sums().flatten().any(|summed| locations.contains(summed))
-    }
-
-    /// The available units of a SKU at some locations together. A kit counts only where all its components are.
-    #[must_use]
-    pub fn available_in(&self, sku: &str, locations: &[String]) -> i64 {
-        locations.iter().map(|at| self.available(sku, at)).fold(0, i64::saturating_add)
-    }
-
-    /// Returns true if a SKU [was counted](Self::is_counted) at one of some locations. Most SKUs lie at only some
-    /// locations of a sum, and nobody counts them at the others.
-    #[must_use]
-    pub fn is_counted_in(&self, sku: &str, locations: &[String]) -> bool {
-        locations.iter().any(|location| self.is_counted(sku, location))
-    }
-}
 
 /// Takes units from locations: from the first one that has all, or else from each in turn. The first one also gives
 /// those that none has. `has` returns the units of a location.

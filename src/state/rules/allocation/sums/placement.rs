@@ -18,13 +18,14 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::slice::from_ref;
 
+use records::channel::Channel;
+use records::stock::kits::Parts;
+
 use super::network::{ENDLESS, Network};
 use super::{narrow, supplies};
-use crate::channel::Channel;
+use crate::engine::data::Data;
 use crate::limits::LEVEL_MAX;
 use crate::listing::{Listing, ListingKey};
-use crate::machine::data::Data;
-use crate::stock::kits::Parts;
 use crate::{Amount, Id};
 
 /// The units that a listing needs in a placement.

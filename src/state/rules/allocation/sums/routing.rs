@@ -10,12 +10,13 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::slice::from_ref;
 
+use records::stock::kits::Parts;
+
 use super::network::Network;
 use super::placement::Demand;
 use crate::Amount;
 use crate::allocation::Exposures;
-use crate::machine::data::Data;
-use crate::stock::kits::Parts;
+use crate::engine::data::Data;
 
 /// The units that an order may take. It tries them in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

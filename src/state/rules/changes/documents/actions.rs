@@ -8,17 +8,18 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use records::changes::actions::ActionName;
+use records::changes::documents::DocumentUndo;
 
 use super::{
-    Departure, DocumentCommand, DocumentReader, DocumentUndo, DocumentUnits, DocumentVerb, Ending,
-    LineDeparture, LineProgress,
+    Departure, DocumentCommand, DocumentReader, DocumentUnits, DocumentVerb, Ending, LineDeparture,
+    LineProgress,
 };
 use crate::changes::undo::UndoRow;
 use crate::changes::{ChangeHeader, ChangeKind, PurchaseTerms, ReceivedLine};
+use crate::engine::data::Data;
+use crate::engine::{Engine, Work};
 use crate::ledger::{MovementKind, MovementRejection};
 use crate::limits::{DOCUMENT_LINES_MAX, INCOMING_REFERENCES_MAX, QUANTITY_MAX};
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
 use crate::{Id, MovementOutcome, Reply};
 

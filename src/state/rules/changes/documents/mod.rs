@@ -9,16 +9,16 @@ mod actions;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use records::changes::documents::DocumentUndo;
+
 use super::Receipt;
 use super::undo::{Moved, UndoRow};
 use crate::Id;
-use crate::command::MovementRequest;
-use crate::ledger::{Booker, MovementKind, MovementRejection};
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
-use crate::skus::is_of_merge;
+use crate::engine::data::Data;
+use crate::engine::{Engine, Work};
+use crate::ledger::{Booker, MovementKind};
+use crate::skus::renames::is_of_merge;
 
-use records::changes::documents::DocumentUndo;
 pub use records::changes::documents::{
     Departure, Document, DocumentCommand, DocumentUnits, DocumentVerb, Documents, Ending,
     LineDeparture,
@@ -76,62 +76,11 @@ impl<'a> DocumentReader<'a> {
 }
 
 impl Data {
-    /// Returns true if a SKU was transferred under a reference. Unrelated movements share the empty one.
-    pub(super) fn is_transferred(&self, reference: &str, sku: &str) -> bool {
-        let Some(document) = self.changes.documents.get(reference) else { return false };
-        !reference.is_empty() && document.lines_of(sku).any(|(_, line)| line.origin.is_some())
-    }
-
-    /// Returns true if a SKU was transferred under a reference, or if the reference is unclassified.
-    pub(crate) fn may_be_transferred(&self, reference: &str, sku: &str) -> bool {
-        self.is_transferred(reference, sku)
-            || self.changes.documents.get(reference).is_some_and(|old| old.is_unclassified)
-    }
-
     /// Returns true if any line of a reference may be a transfer.
     #[must_use]
     pub fn may_have_transfer(&self, reference: &str) -> bool {
         let document = self.changes.documents.get(reference);
         document.is_some_and(|one| one.origin.is_some() || one.is_unclassified)
-    }
-
-    /// The incoming units of a SKU under a reference, at all locations.
-    #[must_use]
-    pub fn in_transit(&self, reference: &str, sku: &str) -> i64 {
-        let levels = self.stock.get(sku).into_iter().flat_map(|stock| stock.levels.iter());
-        let units = levels.filter_map(|(_, level)| level.incoming.get(reference).copied());
-        units.fold(0, i64::saturating_add)
-    }
-
-    /// Refuses a request by which a transfer would create units. The `earlier` ones are not recorded yet.
-    pub(crate) fn check_transit(
-        &self,
-        request: &MovementRequest,
-        earlier: &[&MovementRequest],
-    ) -> Result<(), MovementRejection> {
-        use MovementKind::{Incoming, Transfer};
-        let (sku, reference) = (&request.sku, request.reference.as_deref().unwrap_or_default());
-        let adds = matches!(request.kind, Incoming | MovementKind::Receipt) && request.quantity > 0;
-        if reference.is_empty() || !adds {
-            return Ok(());
-        }
-        let related = earlier
-            .iter()
-            .filter(|other| other.sku == *sku && other.reference == request.reference);
-        if !self.is_transferred(reference, sku)
-            && related.clone().all(|other| other.kind != Transfer)
-        {
-            return Ok(());
-        }
-        let open = related.fold(self.in_transit(reference, sku), |open, other| match other.kind {
-            Incoming | Transfer => open.saturating_add(other.quantity),
-            MovementKind::Receipt => open.saturating_sub(other.quantity).max(0),
-            _ => open,
-        });
-        if request.kind == Incoming || request.quantity > open {
-            return Err(MovementRejection::NotInTransit);
-        }
-        Ok(())
     }
 
     /// Rewrites the undo rows of a receipt. A lowered total puts a transfer's units in transit

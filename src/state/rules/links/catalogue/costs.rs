@@ -5,8 +5,8 @@
 
 use super::{CatalogueEntry, Presence};
 use crate::collections::buckets::rank_of;
-use crate::links::names::ItemId;
-use crate::machine::Engine;
+use crate::engine::Engine;
+use crate::names::ItemId;
 
 pub use records::stock::ShopCost;
 

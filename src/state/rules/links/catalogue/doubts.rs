@@ -6,12 +6,13 @@
 
 use alloc::string::ToString;
 
-use super::{CatalogueEntry, EntrySet, Hindrance, Presence};
+use records::notices::NoticeEvent;
+
+use super::{CatalogueEntry, Hindrance, Presence};
 use crate::Id;
-use crate::links::names::ItemId;
-use crate::links::names::decoded;
-use crate::machine::{Engine, Work};
-use crate::notices::NoticeEvent;
+use crate::engine::catalogue_index::EntrySet;
+use crate::engine::{Engine, Work};
+use crate::names::{ItemId, decoded};
 
 impl Engine {
     /// Returns true if another listing of the channel has a text, and is linked to a SKU.

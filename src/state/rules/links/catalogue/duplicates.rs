@@ -6,12 +6,12 @@
 
 use alloc::vec::Vec;
 
-use super::{CatalogueEntry, EntrySet, Hindrance, LinkState, Presence};
+use super::{CatalogueEntry, Hindrance, LinkState, Presence};
 use crate::Id;
-use crate::links::names::ItemId;
-use crate::listing::CountNote;
-use crate::listing::{Listing, ListingId};
-use crate::machine::Engine;
+use crate::engine::Engine;
+use crate::engine::catalogue_index::EntrySet;
+use crate::listing::{CountNote, Listing, ListingId};
+use crate::names::ItemId;
 
 impl Engine {
     /// The listings of an id that show the ledger's quantity, before the id may get another SKU.

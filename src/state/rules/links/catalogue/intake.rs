@@ -10,11 +10,12 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::links::Occasion;
-use super::{CatalogueEntry, CatalogueFact, CatalogueItem, EntrySet, Presence, Product, Tracking};
+use super::{CatalogueEntry, CatalogueFact, CatalogueItem, Presence, Product, Tracking};
 use crate::command::ListingSpec;
-use crate::links::names::ItemId;
+use crate::engine::catalogue_index::EntrySet;
+use crate::engine::{Engine, Work};
 use crate::listing::{ListingId, is_expected_total, sku_of};
-use crate::machine::{Engine, Work};
+use crate::names::ItemId;
 use crate::{Millis, Packed, limits};
 
 /// How a report came.

@@ -11,14 +11,15 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::{EntrySet, Presence, Tracking};
-use crate::command::Text;
-use crate::limits;
-use crate::links::names::{ItemId, is_number};
-use crate::machine::{Engine, Work};
-use crate::order::{LineImage, Order, OrderId, OrderLine, OrderTraits};
-
 use records::links::catalogue::AwaitedName;
+
+use super::{Presence, Tracking};
+use crate::command::Text;
+use crate::engine::catalogue_index::EntrySet;
+use crate::engine::{Engine, Work};
+use crate::limits;
+use crate::names::{ItemId, is_number};
+use crate::order::{LineImage, Order, OrderId, OrderLine, OrderTraits};
 
 impl Engine {
     /// The SKU of a new line, or `None` if the line has to wait. `text` is the SKU in its payload.
@@ -188,8 +189,8 @@ impl Engine {
     pub(super) fn end_wait(&mut self, work: &mut Work, key: &ItemId) {
         let Some(awaited) = self.data.catalogues_mut().awaited.remove(key) else { return };
         let sku = self.linked_by_text(&key.channel, &awaited.text).unwrap_or(awaited.text);
-        self.data.names_mut().learn(key, &sku, 0);
-        self.data.names_mut().wake(key);
+        self.data.learn_name(key, &sku, 0);
+        self.data.wake_waiters(key);
         if let Some(sku) = self.data.names.resolve(&key.channel, Some(&key.id), None) {
             self.record_untracked(work, &key.channel, &key.id, &sku);
         }

@@ -10,14 +10,15 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::{CatalogueEntry, EntrySet, Hindrance, LinkState, Presence, Tracking};
-use crate::command::ListingSpec;
-use crate::links::names::{ItemId, NameSource};
-use crate::listing::ListingId;
-use crate::machine::{Engine, Work};
-use crate::{Data, Id, Packed};
-
 use records::links::catalogue::entry::Tie;
+
+use super::{CatalogueEntry, Hindrance, LinkState, Presence, Tracking};
+use crate::command::ListingSpec;
+use crate::engine::catalogue_index::EntrySet;
+use crate::engine::{Engine, Work};
+use crate::listing::ListingId;
+use crate::names::{ItemId, NameSource};
+use crate::{Data, Id, Packed};
 
 /// Why an entry is looked at.
 #[derive(Clone, Copy, Default)]
@@ -385,7 +386,7 @@ impl Engine {
             self.drop_listing(&listing_id);
             if !listing.removing {
                 for id in listing.spec.ids() {
-                    self.data.names_mut().set(
+                    self.data.link_id(
                         &ItemId::new(key.channel.clone(), id),
                         &name.sku,
                         NameSource::Linked,
@@ -407,7 +408,7 @@ impl Engine {
                 .firm(channel, id)
                 .filter(|named| named.source == NameSource::Linked);
             if let Some(sku) = name.map(|name| name.sku.clone()) {
-                self.data.names_mut().unset(&ItemId::new(channel.clone(), id), &sku);
+                self.data.unlink_id(&ItemId::new(channel.clone(), id), &sku);
             }
         }
     }

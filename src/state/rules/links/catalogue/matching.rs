@@ -6,32 +6,15 @@
 
 use alloc::vec::Vec;
 
-use super::{CatalogueEntry, EntrySet, Hindrance, LinkMode, LinkState, Presence, Tracking};
-use crate::channel::connections::Stage;
-use crate::ledger::Level;
-use crate::links::names::{ItemId, NameSource};
-use crate::machine::Engine;
+use records::channel::connections::Stage;
+
+use super::{CatalogueEntry, Hindrance, LinkMode, LinkState, Presence, Tracking};
+use crate::engine::Engine;
+use crate::engine::catalogue_index::EntrySet;
+use crate::names::{ItemId, NameSource};
 use crate::{Data, Id, limits};
 
 impl Data {
-    /// Returns true if a SKU is more than a text in an order. A link to a SKU that an order made up would hide that the
-    /// listing's goods have another name in the ledger.
-    pub(crate) fn is_established(&self, sku: &str) -> bool {
-        let Some(stock) = self.stock.get(sku) else { return false };
-        if self.is_archived(sku) {
-            return false;
-        }
-        let was_stocked = |level: Level| {
-            level.is_counted
-                || !level.incoming.is_empty()
-                || level.counted > 0 && level.on_hand >= 0
-        };
-        stock.levels.is_empty()
-            || !stock.listings.is_empty()
-            || stock.levels.values().any(was_stocked)
-            || self.kits.components(sku).is_some()
-    }
-
     /// The SKU that the text of a listing names, if that is established.
     pub(super) fn sku_of_text<'a>(&'a self, entry: &'a CatalogueEntry) -> Option<&'a str> {
         entry.text().map(|text| self.sku_named(text)).filter(|sku| self.is_established(sku))

@@ -1,6 +1,6 @@
 //! Catalogues: the listings that channels have, and their links to SKUs. `docs/use/catalogue.md` is the manual.
 //!
-//! A link is a [name](crate::links::names) for each id of a listing, and a [listing](crate::listing) of the SKU if quantities
+//! A link is a [name](crate::names) for each id of a listing, and a [listing](crate::listing) of the SKU if quantities
 //! can be pushed to it. An entry only records what the channel said, and why there is no link.
 //!
 //! 1. **Ids outlast texts.** A link stays when the channel changes the SKU's text.
@@ -9,7 +9,6 @@
 //!
 //! | module | job |
 //! | --- | --- |
-//! | `index` | the search for entries and for similar SKUs |
 //! | `intake` | merges facts into entries |
 //! | `matching` | finds the SKU of a listing |
 //! | `links` | brings names and listings into line with an entry |
@@ -24,21 +23,19 @@ mod backorders;
 mod costs;
 mod doubts;
 mod duplicates;
-mod index;
 mod intake;
 mod lines;
 mod links;
 mod matching;
 mod sweep;
 
-use crate::links::names::ItemId;
+use crate::engine::{Engine, Work};
 use crate::listing::Listing;
-use crate::machine::{Engine, Work};
-use crate::{Reply, limits};
+use crate::names::ItemId;
+use crate::{Packed, Reply, limits};
 
+pub use crate::engine::catalogue_index::{CatalogueCounts, EntrySet};
 pub use costs::ShopCost;
-pub(crate) use index::CatalogueIndex;
-pub use index::{CatalogueCounts, EntrySet};
 pub use records::links::catalogue::entry::{CatalogueEntry, Hindrance, LinkState, Presence};
 pub use records::links::catalogue::{CatalogueRequest, Catalogues, ChannelCatalogue, LinkMode};
 pub(crate) use sweep::ShopMatch;
@@ -97,5 +94,19 @@ impl Engine {
         if fetches && requested.len() < limits::WANTED_LISTINGS_MAX {
             requested.insert(ItemId::new(channel, id));
         }
+    }
+
+    /// Stores or removes an entry.
+    fn put_entry(&mut self, key: &ItemId, entry: Option<&CatalogueEntry>) {
+        let entries = &mut self.data.catalogues_mut().entries;
+        let (before, after) = (entries.get(key).cloned(), entry.map(Packed::new));
+        if before == after {
+            return;
+        }
+        match after {
+            Some(after) => entries.insert(key.clone(), after),
+            None => entries.remove(key),
+        };
+        self.catalogue.change(key, before.as_ref().map(Packed::get).as_ref(), entry);
     }
 }

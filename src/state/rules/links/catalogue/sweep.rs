@@ -8,17 +8,17 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use records::links::catalogue::entry::RetainedLink;
+use types::channel::Definition;
+
 use super::Presence;
 use super::links::Occasion;
-use crate::channel::Definition;
-use crate::links::names::ItemId;
+use crate::engine::{Engine, Work};
 use crate::listing::ListingId;
-use crate::machine::{Engine, Work};
+use crate::names::ItemId;
 use crate::{Millis, Packed, limits};
 
 pub(super) use records::links::catalogue::{ShopIdentity, Sweep};
-
-use records::links::catalogue::entry::RetainedLink;
 
 /// The result of comparing the shops of two channels.
 #[derive(Clone, Copy)]

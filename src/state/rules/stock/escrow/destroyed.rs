@@ -13,8 +13,8 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use super::Holder;
+use crate::engine::{Engine, Work};
 use crate::limits::RETURNED_PER_COMMAND_MAX;
-use crate::machine::{Engine, Work};
 use crate::stock::reservation::ReservationStatus;
 use crate::{Id, NodeId, Reply};
 

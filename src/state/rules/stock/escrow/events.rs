@@ -7,14 +7,15 @@
 
 use alloc::string::{String, ToString};
 
+use records::machine::answers::{RequestKind, StoredResponse};
+
 use super::Holder;
 use crate::command::reply::RequestOutcome;
+use crate::engine::{Engine, Work};
 use crate::ledger::MovementKind;
-use crate::limits::{self, TIME_MAX};
-use crate::machine::answers::{RequestKind, StoredResponse};
-use crate::machine::{Engine, Work};
+use crate::limits::TIME_MAX;
 use crate::stock::reservation::{Reservation, ReservationStatus};
-use crate::{Millis, Reply};
+use crate::{Millis, Reply, limits};
 
 pub use records::stock::reservation::Escrowed;
 pub use types::quota::{QuotaEvent, QuotaEventKind, QuotaReservation};

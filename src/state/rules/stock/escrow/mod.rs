@@ -26,10 +26,10 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use crate::command::reply::Lacking;
+use crate::engine::data::Data;
+use crate::engine::{Engine, Work};
 use crate::ledger::{Level, MovementKind, MovementRejection};
 use crate::limits::{BOOKS_MAX, ESCROW_SKUS_MAX, GRANTS_MAX};
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
 use crate::stock::booking::NewMovement;
 use crate::stock::kits::Parts;
 use crate::stock::reservation::ReservedLine;
@@ -37,8 +37,6 @@ use crate::{Id, Reply};
 
 pub use records::stock::escrow::{HolderStatus, Quota, QuotaGrant, Quotas, Shares, Size};
 pub use types::quota::Holder;
-
-use records::stock::escrow::DEMAND_PARTS;
 
 /// How a holder's quotas answer a request for a reservation.
 #[derive(Clone, Debug, PartialEq, Eq)]

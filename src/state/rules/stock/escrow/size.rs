@@ -7,15 +7,17 @@ use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use super::{DEMAND_PARTS, Holder, QuotaGrant, QuotaVerdict, Size};
+use records::stock::escrow::DEMAND_PARTS;
+
+use super::{Holder, QuotaGrant, QuotaVerdict, Size};
 use crate::command::UnitsToHold;
 use crate::command::reply::Lacking;
+use crate::engine::Engine;
+use crate::engine::data::Data;
 use crate::limits::{
     GRANTS_MAX, QUANTITY_MAX, RESERVATION_LINES_MAX, RESERVATION_TTL_MAX_MS,
     RESERVATION_TTL_MIN_MS, RESERVATIONS_MAX,
 };
-use crate::machine::Engine;
-use crate::machine::data::Data;
 use crate::stock::kits::Parts;
 use crate::stock::reservation::ReservedLine;
 use crate::{Amount, NodeId};

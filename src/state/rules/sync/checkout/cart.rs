@@ -11,9 +11,9 @@ use alloc::vec::Vec;
 use super::{Cart, CartLine, LackingListing};
 use crate::Amount;
 use crate::allocation::Other;
+use crate::engine::{Engine, Work};
 use crate::limits::{LACKING_LISTINGS_MAX, ORDER_LINES_MAX, QUANTITY_MAX};
 use crate::listing::ListingId;
-use crate::machine::{Engine, Work};
 use crate::order::{OrderId, OrderLine};
 
 impl Engine {

@@ -15,10 +15,10 @@ use alloc::string::String;
 
 use super::held::ChannelHold;
 use crate::collections::buckets::hash_of;
+use crate::engine::{Engine, Work};
 use crate::limits::{
     CHECKOUT_HOLDS_MAX, CHECKOUTS_MAX, DAY_MS, MINUTE_MS, RESERVATION_TTL_MAX_MS, SECOND_MS,
 };
-use crate::machine::{Engine, Work};
 use crate::order::{Order, OrderId};
 use crate::{Data, Millis, Reply};
 

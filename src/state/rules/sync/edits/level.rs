@@ -5,9 +5,9 @@
 
 use crate::Millis;
 use crate::allocation::Exposures;
+use crate::engine::data::Data;
 use crate::limits::LEVEL_MAX;
 use crate::listing::{Difference, Listing, ListingId, Overlap};
-use crate::machine::data::Data;
 use crate::sync::drift::Edit;
 
 /// The lowest level at which a listing shows exactly `quantity`. `shown` must not decrease.

@@ -15,11 +15,12 @@ mod writes;
 
 use alloc::string::ToString;
 
+use records::notices::NoticeEvent;
+
 use crate::Millis;
+use crate::engine::data::Data;
+use crate::engine::{Engine, Work};
 use crate::listing::{Difference, Listing, ListingId, Unexplained};
-use crate::machine::data::Data;
-use crate::machine::{Engine, Work};
-use crate::notices::NoticeEvent;
 use crate::order::OrderLine;
 use crate::sync::decisions::Answer;
 use crate::sync::drift::{AskReason, Edit};

@@ -4,11 +4,11 @@
 
 use super::EditMode;
 use crate::Millis;
+use crate::engine::{Engine, Work};
 use crate::limits::{
     COUNTED_KEEP_MS, DRIFT_MIN, FALLS_TOGETHER_MIN, MINUTE_MS, UNREPORTED_TOGETHER_MIN,
 };
 use crate::listing::{Difference, Listing, ListingId, Overlap};
-use crate::machine::{Engine, Work};
 use crate::sync::drift::{AskReason, Edit};
 
 impl Engine {

@@ -6,9 +6,9 @@
 use super::EditMode;
 use crate::Millis;
 use crate::command::{ListingSpec, StockWrite, WriteOrigin};
+use crate::engine::{Engine, Work};
 use crate::limits::{DAY_MS, QUANTITY_MAX};
 use crate::listing::{Difference, Listing, ListingId, Written};
-use crate::machine::{Engine, Work};
 use crate::sync::drift::Edit;
 
 /// The plugin deletes writes of this age from its log.
