@@ -4,6 +4,7 @@
 mod access;
 mod actions;
 mod alarms;
+mod areas;
 mod audits;
 mod busy_edits;
 mod changes;
