@@ -3,34 +3,23 @@
 //! A cold cache reads all orders or a week of sales. The sign-in page already starts the work, and a node whose pages
 //! nobody requests does none.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::orders::directory::OrderDirectory;
-use crate::stock::sales::{self, SalesCache};
-use crate::{AdminApi, Problem, attention};
+use context::{AdminApi, Problem};
+use inventory::orders::directory::OrderDirectory;
+use inventory::stock::sales;
 
 /// The shortest pause between two runs.
 const PAUSE_MIN: Duration = Duration::from_secs(30);
 /// A pause is at least this many times as long as the run before it.
 const PAUSE_FACTOR: u32 = 50;
 
-/// The caches of a node's order lists and reports.
-#[derive(Default)]
-pub struct PageCaches {
-    pub(crate) orders: OrderDirectory,
-    pub(crate) sales: SalesCache,
-    /// Notified for each request for a page of the console.
-    pub visited: Arc<Notify>,
-}
-
 /// Updates the caches for as long as pages are requested.
 pub(crate) async fn keep_warm(admin: &AdminApi) {
     loop {
-        admin.caches.visited.notified().await;
+        admin.console_visited.notified().await;
         let began = Instant::now();
         if let Err(problem) = warm(admin).await {
             tracing::debug!(?problem, "the console's caches were not filled");
@@ -41,10 +30,10 @@ pub(crate) async fn keep_warm(admin: &AdminApi) {
 
 async fn warm(admin: &AdminApi) -> Result<(), Problem> {
     attention::make(admin, attention::ITEMS_DEFAULT, None).await?;
-    let (live, caches) = (admin.clone(), Arc::clone(&admin.caches));
+    let live = admin.clone();
     let filled = admin.read_state(move |frozen, history| {
-        caches.orders.update(frozen);
-        sales::report(&live, frozen, history, &caches.sales)
+        live.local::<OrderDirectory>().update(frozen);
+        sales::report(&live, frozen, history, &live.local())
             .map_err(|error| Problem::internal(error.to_string()))
     });
     filled.await.map(drop)

@@ -8,14 +8,14 @@ use state::channel::connections::Sealed;
 use state::command::ApiRequest;
 use state::people::PeopleRejection;
 
-use crate::http::extract::{Json, Path};
-use crate::http::route::{Route, routes};
-use crate::http::{access, view};
 use crate::queue::endpoints::EndpointGroup;
-use crate::{AGREEMENT, AdminApi, Problem, random_id};
 use config::Config;
 use config::stored::{SECRET_KEYS, SettingName, SettingValues};
 use connectors::settings::without_secrets;
+use context::http::extract::{Json, Path};
+use context::http::route::{Route, routes};
+use context::http::{access, view};
+use context::{AGREEMENT, AdminApi, Problem, random_id};
 use node::escrow::Requester;
 use node::queue::endpoint::send_test;
 use runtime::clock::now_ms;
@@ -114,7 +114,7 @@ async fn try_out(
     }
     match (setting, &config.backup) {
         (SettingName::Mail, _) => {
-            let sent = crate::attention::try_mail(admin, &config.notify).await;
+            let sent = attention::try_mail(admin, &config.notify).await;
             sent.map_err(|reason| format!("the test mail failed, so nothing was saved: {reason}"))
         }
         (SettingName::Backup, Some(backup)) => {

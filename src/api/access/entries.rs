@@ -7,8 +7,8 @@ use state::people::{CredentialId, People, Ticket};
 use state::{Data, Millis};
 
 use super::invitations;
-use crate::AdminApi;
-use crate::cluster::joining::id_of;
+use crate::cluster::joining::{id_of, usable_invitations};
+use context::AdminApi;
 use runtime::clock::{now_ms, rfc3339};
 use schema::Named as _;
 use schema::credentials::{AccessEntry, AccessKind};
@@ -72,7 +72,7 @@ fn pairing(data: &Data, channel: &str) -> Option<Credential> {
 }
 
 fn credentials(admin: &AdminApi) -> Vec<Credential> {
-    let of_nodes = admin.usable_invitations().into_iter().map(|(key, open)| Credential {
+    let of_nodes = usable_invitations(admin).into_iter().map(|(key, open)| Credential {
         created_by: Some(open.made_by),
         expires_at: Some(open.ends),
         ..Credential::new(CredentialId::NodeInvitation(key), None)

@@ -3,9 +3,9 @@
 use state::Key;
 use state::people::{AccessRequest, CredentialId, FileToken, PeopleRequest, Proof};
 
-use super::{commit, tokens};
-use crate::{AdminApi, Problem};
 use config::AdminToken;
+use context::access::{commit, tokens};
+use context::{AdminApi, Problem};
 
 fn fingerprint(invitation: &CredentialId, token: &AdminToken) -> Option<Key> {
     let (CredentialId::Invitation(salt) | CredentialId::NodeInvitation(salt)) = invitation else {

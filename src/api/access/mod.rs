@@ -4,31 +4,25 @@
 //! | --- | --- |
 //! | `entries` | collects the list |
 //! | `invitations` | ends an invitation with the config file's token that made it |
-//! | `tokens` | finds the token of a request |
-//! | `uses` | last uses, which are committed in batches |
 
 mod entries;
 pub(crate) mod invitations;
-pub(crate) mod tokens;
-mod uses;
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Extension;
 use axum::extract::State;
-use state::command::ApiRequest;
 use state::people::AccessRequest;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::http::access::check_allows_all;
-use crate::http::extract::{Json, Path};
-use crate::http::route::{Route, routes};
-use crate::http::view;
-use crate::{AdminApi, Api, Problem};
-use node::escrow::Requester;
-use node::replica::Shared;
+use crate::Api;
+use context::access::{commit, uses};
+use context::http::access::check_allows_all;
+use context::http::extract::{Json, Path};
+use context::http::route::{Route, routes};
+use context::http::view;
+use context::{AdminApi, Problem};
 use schema::access::TokenDetails;
 use schema::cluster::Confirmation;
 use schema::credentials::AccessEntry;
@@ -42,31 +36,6 @@ pub(crate) const ROUTES: &[Route] = routes! {
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The time between two commits of a node's last uses.
 const USES_INTERVAL: Duration = Duration::from_secs(5 * 60);
-
-/// The data about credentials that a node keeps in memory.
-pub struct AccessCache {
-    tokens: tokens::StoredTokenCache,
-    pub(crate) uses: uses::RecentUses,
-}
-
-impl AccessCache {
-    /// The cache of a replica.
-    #[must_use]
-    pub fn of(replica: &Shared) -> Arc<Self> {
-        let tokens = tokens::StoredTokenCache::of(replica);
-        Arc::new(Self { tokens, uses: uses::RecentUses::default() })
-    }
-}
-
-/// Commits a request in the name of a person or a token.
-pub(crate) async fn commit(
-    admin: &AdminApi,
-    token: Option<&str>,
-    request: AccessRequest,
-) -> Result<(), Problem> {
-    let requester = Requester { idempotency: None, token };
-    Box::pin(admin.submit_as(requester, ApiRequest::Access(request))).await.map(drop)
-}
 
 /// Commits last uses, and ends the invitations of tokens that have left the config file.
 pub async fn upkeep(api: watch::Receiver<Api>) {
@@ -118,7 +87,7 @@ async fn revoke(
         let reason = "the config file has this token: remove it there, on each server";
         return Err(Problem::conflict("set_in_file", reason.into()));
     }
-    crate::changes::history::rename(
+    context::changes::history::rename(
         "Revoked access of",
         entry.name.as_deref().unwrap_or("an invitee"),
     );

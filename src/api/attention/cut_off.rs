@@ -10,7 +10,7 @@ use state::notices::attention::{Attention, AttentionEvent, NodeErrorSubject, Rep
 use state::{Command, Data, NodeId};
 
 use super::{faults, reports};
-use crate::AdminApi;
+use context::AdminApi;
 use schema::conditions::{Code, Condition};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

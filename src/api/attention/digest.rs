@@ -6,10 +6,10 @@ use state::changes::ChangeKind;
 use state::limits::{DAY_MS, HOUR_MS};
 use state::{Data, Key, Millis};
 
-use crate::AdminApi;
-use crate::channels::drifts;
-use crate::http::view;
-use crate::stock::search::holds;
+use context::AdminApi;
+use inventory::drifts;
+use inventory::stock::search::holds;
+use inventory::stock::shown;
 use node::replica::Frozen;
 use outbound::message::DigestSection;
 use schema::changes::ChangeDetails;
@@ -52,7 +52,7 @@ pub(super) fn edits(data: &Data, last: Option<Millis>) -> DigestSection<ChangeDe
             && change.chunks > 0
     });
     let count = found.clone().count();
-    let first = found.take(NAMED_MAX).map(|(id, change)| crate::changes::details(*id, change));
+    let first = found.take(NAMED_MAX).map(|(id, change)| inventory::changes::details(*id, change));
     DigestSection { count, first: first.collect() }
 }
 
@@ -71,7 +71,7 @@ pub(super) fn sections(
             found.map(|(sku, stock)| (Reverse(data.daily_sales(sku, stock)), sku)).collect();
         found.sort_unstable();
         let first =
-            found.iter().take(NAMED_MAX).filter_map(|(_, sku)| view::stock(data, *index, sku));
+            found.iter().take(NAMED_MAX).filter_map(|(_, sku)| shown::stock(data, *index, sku));
         DigestSection { count: found.len(), first: first.collect() }
     })
 }

@@ -9,8 +9,8 @@ use cluster::durable::{free_bytes, write_private};
 use serde::{Deserialize, Serialize};
 use state::limits::DAY_MS;
 
-use crate::AdminApi;
 use config::Config;
+use context::AdminApi;
 use runtime::clock::now_ms;
 
 /// The file in `data_dir` that keeps the samples across restarts.
@@ -40,7 +40,8 @@ pub(super) async fn watch(admin: &AdminApi) {
     loop {
         let config = Arc::clone(&admin.config);
         if let Ok(mut all) = runtime::task::blocking(move || forecast(&config, stores)).await {
-            let mut warned = admin.attention.0.filling_disks.lock();
+            let cache = super::cache(admin);
+            let mut warned = cache.filling_disks.lock();
             all.retain(|dir, days| {
                 *days < if warned.contains_key(dir) { ALL_CLEAR_DAYS } else { WARNING_DAYS }
             });

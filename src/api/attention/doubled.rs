@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::wording::counted;
+use context::wording::counted;
 use schema::conditions::Condition;
 use state::Data;
 

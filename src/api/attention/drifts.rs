@@ -11,7 +11,7 @@ use state::sync::edits::EditMode;
 use super::findings::Findings;
 use super::items::{examples, named, product};
 use super::shops::second_writer_at;
-use crate::channels::drifts::{details, needs_attention};
+use inventory::drifts::{details, needs_attention};
 use schema::channels::DriftDetails;
 use schema::conditions::{Code, Condition};
 

@@ -13,7 +13,7 @@ use state::notices::attention::{AttentionEvent, NodeErrorSubject, ReportedError}
 use state::{Command, Data, Millis};
 
 use super::{cut_off, local, reports};
-use crate::AdminApi;
+use context::AdminApi;
 use runtime::clock::now_ms;
 use schema::conditions::folds::CALL_FAULTS;
 use schema::conditions::{Code, Condition};
@@ -38,8 +38,10 @@ pub(super) fn reported(
     channel: Option<&str>,
     standing: Vec<Condition>,
 ) -> Vec<Condition> {
-    let mut by_node =
-        BTreeMap::from([(status.id, admin.attention.0.own_errors.lock().about(channel, standing))]);
+    let mut by_node = BTreeMap::from([(
+        status.id,
+        super::cache(admin).own_errors.lock().about(channel, standing),
+    )]);
     for peer in status
         .members
         .iter()
@@ -155,7 +157,7 @@ pub(super) async fn report(admin: &AdminApi) {
             (condition.code, condition.key()),
             WatchedError { condition, until, is_standing: false },
         );
-        admin.attention.0.own_errors.lock().0.entry(key).or_insert(watched);
+        super::cache(admin).own_errors.lock().0.entry(key).or_insert(watched);
     }
     let mut watch = ErrorWatch { admin, now, late: BTreeMap::new(), committed_at: 0 };
     loop {
@@ -192,7 +194,8 @@ impl ErrorWatch<'_> {
                 name,
             ));
         }
-        let mut own = admin.attention.0.own_errors.lock();
+        let cache = super::cache(admin);
+        let mut own = cache.own_errors.lock();
         for condition in standing.into_iter().filter(|condition| !local::is_info(condition)) {
             own.see(condition, self.now, true);
         }

@@ -10,7 +10,8 @@ use state::Millis;
 use state::limits::{DAY_MS, MINUTE_MS};
 use state::notices::attention::NodeErrorSubject;
 
-use crate::{AdminApi, audits};
+use crate::audits;
+use context::AdminApi;
 use runtime::clock::{now_ms, parse_rfc3339};
 use schema::attention::{AttentionItem, AttentionKind};
 use schema::conditions::folds::{FOLDS, OUTAGE, SHARED_OBSTACLES};
@@ -40,7 +41,8 @@ pub(super) async fn watch_failures(admin: &AdminApi) {
         let views = audits::overview::views(admin, admin.read().state());
         let incomplete = views.into_iter().filter(audits::conditions::is_incomplete);
         let incomplete: Vec<_> = incomplete.filter_map(|view| view.channel).collect();
-        let mut failures = admin.attention.0.failures.lock();
+        let cache = super::cache(admin);
+        let mut failures = cache.failures.lock();
         let FailureTimes { outages, audit_gaps } = &mut *failures;
         for name in failing {
             // A shop that fails now and then must not keep an old symptom quiet.

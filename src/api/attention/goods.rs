@@ -10,12 +10,12 @@ use state::locations::Manager;
 
 use super::findings::Findings;
 use super::items::{named, product};
-use crate::channels::erp::Warehouses;
-use crate::http::calendar::Calendar;
-use crate::stock::documents::is_overdue;
-use crate::stock::scan::prefetched;
-use crate::wording::counted;
-use crate::{changes, feeds};
+use context::http::calendar::Calendar;
+use context::wording::counted;
+use inventory::erp::Warehouses;
+use inventory::stock::documents::is_overdue;
+use inventory::stock::scan::prefetched;
+use inventory::{changes, feeds};
 use schema::conditions::Condition;
 
 /// The newest changes among which one that broke off is looked for.

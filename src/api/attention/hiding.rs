@@ -11,8 +11,8 @@ use state::{Command, Millis};
 
 use super::folding::has_same_fix;
 use super::{ITEMS_MAX, items};
-use crate::http::extract::{Json, RequestBody};
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, RequestBody};
+use context::{AdminApi, Problem};
 use runtime::clock::{now_ms, rfc3339};
 use schema::attention::{AttentionItem, AttentionKind, HideRequest, Hiding, UnhideRequest};
 
@@ -108,12 +108,12 @@ pub(super) async fn unhide(
 fn name_action(verb: &str, item: &AttentionItem) {
     let subject = item.sku.as_ref().or(item.channel.as_ref()).or(item.feed.as_ref());
     let about = subject.map(|subject| format!(" about {subject}")).unwrap_or_default();
-    crate::changes::history::rename(verb, &format!("an alert{about}"));
+    context::changes::history::rename(verb, &format!("an alert{about}"));
 }
 
 async fn commit(admin: &AdminApi, event: AttentionEvent) -> Result<(), Problem> {
     admin.change(&Command::Attention(event)).await?;
-    *admin.attention.0.shared.lock().await = None;
+    *super::cache(admin).shared.lock().await = None;
     Ok(())
 }
 

@@ -5,7 +5,7 @@ use state::Data;
 use state::links::catalogue::CatalogueEntry;
 use state::notices::attention::ItemKey;
 
-use crate::wording::alert_reason;
+use context::wording::alert_reason;
 use runtime::clock::rfc3339;
 use schema::Named as _;
 use schema::attention::{AttentionGroup, AttentionItem, AttentionKind};

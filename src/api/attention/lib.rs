@@ -1,6 +1,6 @@
 //! `/v1/attention`: everything that waits for a person.
 //!
-//! This module alone decides what is wrong. The console, the command line, the notes of a channel, `doctor`, mail, chat
+//! This crate alone decides what is wrong. The console, the command line, the notes of a channel, `doctor`, mail, chat
 //! and the gauges only show its list of [conditions](schema::conditions). The list is derived from this node's replica and
 //! asks no other node, so it is there without a majority.
 //!
@@ -14,7 +14,10 @@
 //! | `folding` | one alert for each fix |
 //! | `hiding` | snoozing and dismissing |
 //! | `notify` | mail and chat |
+//! | `audits` | checks of the channels and of the ledger |
+#![forbid(unsafe_code)]
 
+pub mod audits;
 mod cut_off;
 mod digest;
 mod disks;
@@ -46,33 +49,30 @@ use axum::extract::State;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-use crate::http::extract::{Json, Query};
-use crate::http::route::{Route, routes};
-use crate::{AdminApi, Problem, audits};
+use context::http::extract::{Json, Query};
+use context::http::route::{Route, routes};
+use context::{AdminApi, Problem};
 pub(crate) use cut_off::{channel_faults, channels_lacking_orders};
 pub(crate) use drifts::drift_condition;
 use findings::Findings;
-pub(crate) use notify::try_mail;
+pub use notify::try_mail;
 use schema::attention::{AttentionItem, AttentionList, AttentionQuery, TestMessage};
 
-pub(crate) const ROUTES: &[Route] = routes! {
+pub const ROUTES: &[Route] = routes! {
     Read: notices::list, list;
     Write: test, hiding::hide, hiding::unhide;
 };
 
 /// Items of each kind, if a request names no number, and at most.
-pub(crate) const ITEMS_DEFAULT: usize = 20;
+pub const ITEMS_DEFAULT: usize = 20;
 const ITEMS_MAX: usize = 500;
 /// A list is shared for this many times as long as it took to make, so open pages take a bounded part of a processor.
 const SHARED_FACTOR: u32 = 20;
 const SHARED_MAX: Duration = Duration::from_secs(2);
 
 /// The results that a node keeps between two lists.
-#[derive(Clone, Default)]
-pub struct AttentionCache(Arc<Cached>);
-
 #[derive(Default)]
-struct Cached {
+struct AttentionCache {
     /// Locked while a list is made, so that requests that come meanwhile can share it.
     shared: tokio::sync::Mutex<Option<SharedList>>,
     open_orders: Mutex<orders::OpenOrders>,
@@ -83,34 +83,36 @@ struct Cached {
     filling_disks: Mutex<disks::DaysLeft>,
 }
 
+fn cache(admin: &AdminApi) -> Arc<AttentionCache> {
+    admin.local()
+}
+
 struct SharedList {
     list: AttentionList,
     limit: usize,
     until: Instant,
 }
 
-/// Reports this node's faults and keeps its caches warm, and audits the ledger, classifies old references and sends messages while it leads, until `stop`.
+/// Reports this node's faults, and audits the ledger and sends messages while it leads, until `stop`.
 pub async fn run(admin: AdminApi, stop: CancellationToken) {
     tokio::join!(
         stop.run_until_cancelled(faults::report(&admin)),
         stop.run_until_cancelled(Box::pin(cut_off::watch(&admin))),
-        stop.run_until_cancelled(Box::pin(crate::caches::keep_warm(&admin))),
         stop.run_until_cancelled(folding::watch_failures(&admin)),
         stop.run_until_cancelled(disks::watch(&admin)),
         stop.run_until_cancelled(hiding::prune(&admin)),
-        stop.run_until_cancelled(Box::pin(crate::stock::documents::origins::run(&admin))),
         stop.run_until_cancelled(audits::ledger::run(&admin)),
         notify::run(&admin, &stop)
     );
 }
 
 /// Makes the list, with up to `limit` items of each kind: about one channel, or about everything.
-pub(crate) async fn make(
+pub async fn make(
     admin: &AdminApi,
     limit: usize,
     channel: Option<&str>,
 ) -> Result<AttentionList, Problem> {
-    let (status, cache) = (admin.raft.status(), Arc::clone(&admin.attention.0));
+    let (status, cache) = (admin.raft.status(), cache(admin));
     let standing = local::standing_of_node(admin);
     // The derived lists are no part of a frozen state, so they are read under the lock.
     let (mut found, short, [open, one_sided], recipients) = {
@@ -137,7 +139,7 @@ pub(crate) async fn make(
         let ranks = [orders::open_ranks(state), orders::one_sided_ranks(state)];
         (found, short, ranks, recipients)
     };
-    let (live, warehouses) = (admin.clone(), crate::channels::erp::warehouses(admin));
+    let (live, warehouses) = (admin.clone(), inventory::erp::warehouses(admin));
     let mut views = audits::overview::views(admin, admin.read().state());
     views.retain(|view| channel.is_none() || view.channel.as_deref() == channel);
     let verification = Some(audits::overview::overview(&views).verification);
@@ -156,7 +158,7 @@ pub(crate) async fn make(
         Ok((found, covered, letters::sort(data), open))
     });
     let (mut found, covered, letters, (open_drifts, newest_drifts)) = made.await?;
-    found.failures.clone_from(&admin.attention.0.failures.lock());
+    found.failures.clone_from(&self::cache(admin).failures.lock());
     letters::list(&mut found, admin.read().state(), &letters);
     Ok(AttentionList {
         covered,
@@ -169,7 +171,8 @@ pub(crate) async fn make(
 }
 
 /// The part of the list that is about the sync of a channel. It is cheap enough for each request for the channel.
-pub(crate) fn of_channel(admin: &AdminApi, state: &state::State, name: &str) -> Vec<AttentionItem> {
+#[must_use]
+pub fn of_channel(admin: &AdminApi, state: &state::State, name: &str) -> Vec<AttentionItem> {
     let mut found = Findings::new(ITEMS_DEFAULT, state.data());
     shops::list(&mut found, admin, &admin.raft.status(), state, name);
     let mut views = audits::overview::views(admin, state);
@@ -183,7 +186,7 @@ pub(crate) fn of_channel(admin: &AdminApi, state: &state::State, name: &str) -> 
 /// Each item has a code, a sentence and a fix. The node responds from its own replica, also without a majority.
 #[utoipa::path(get, path = "/v1/attention", operation_id = "list_attention", tag = "stock",
     params(AttentionQuery), responses((status = 200, body = AttentionList), (status = 404, body = Problem)))]
-pub(super) async fn list(
+async fn list(
     State(admin): State<AdminApi>,
     Query(query): Query<AttentionQuery>,
 ) -> Result<Json<AttentionList>, Problem> {
@@ -198,12 +201,13 @@ pub(super) async fn list(
 }
 
 /// Makes the list, or takes one that was made for another request if a `recent` one will do.
-pub(crate) async fn shared(
+pub async fn shared(
     admin: &AdminApi,
     limit: usize,
     recent: bool,
 ) -> Result<AttentionList, Problem> {
-    let mut shared = admin.attention.0.shared.lock().await;
+    let cache = cache(admin);
+    let mut shared = cache.shared.lock().await;
     let began = Instant::now();
     let serves = |shared: &&SharedList| recent && shared.limit == limit && began < shared.until;
     if let Some(shared) = shared.as_ref().filter(serves) {
@@ -221,7 +225,7 @@ pub(crate) async fn shared(
 #[utoipa::path(post, path = "/v1/attention/test", operation_id = "send_test_message", tag = "stock",
     responses((status = 200, body = TestMessage),
         (status = 422, description = "Neither Settings nor the config names a recipient", body = Problem)))]
-pub(super) async fn test(State(admin): State<AdminApi>) -> Result<Json<TestMessage>, Problem> {
+async fn test(State(admin): State<AdminApi>) -> Result<Json<TestMessage>, Problem> {
     let recipients = Box::pin(notify::test(&admin)).await;
     if recipients.is_empty() {
         let reason = "nobody is notified: set up mail or a chat under Settings, or in the section [notify] of each config file";

@@ -14,8 +14,8 @@ use state::listing::sku_of;
 
 use super::items::{hash, named, product};
 use super::servers::{LAG_MAX, server};
-use crate::AdminApi;
-use crate::cluster::health::{self, Obstacle, ObstacleCause};
+use context::AdminApi;
+use context::readiness::{Obstacle, ObstacleCause, obstacles};
 use node::handover::signals::Handover;
 use node::metrics::damage::{DamageReport, StoreKind};
 use node::metrics::notes::{ChannelWork, ListingNote, Note, NoteKind, StuckCause};
@@ -45,7 +45,7 @@ pub(super) fn standing_of_node(admin: &AdminApi) -> Vec<Condition> {
     let mut add = |condition, aspect: &str, reason: &str| {
         all.push(about_node(admin, condition, aspect, reason));
     };
-    for Obstacle { cause, reason } in health::obstacles(admin, true) {
+    for Obstacle { cause, reason } in obstacles(admin, true) {
         match cause {
             ObstacleCause::Inbox => {
                 add(Condition::inbox_refuses(server), "it-refuses-webhooks", &reason);
@@ -114,7 +114,8 @@ fn of_space(admin: &AdminApi, server: &str) -> Option<(Condition, &'static str, 
         let reason = format!("its disk has {} MiB left", free >> 20);
         return Some((Condition::disk_low(server), "disk-low", reason));
     }
-    let filling = admin.attention.0.filling_disks.lock();
+    let cache = super::cache(admin);
+    let filling = cache.filling_disks.lock();
     let (dir, days) = filling.iter().min_by_key(|(_, days)| **days)?;
     let reason = format!("days until the disk of {} is full: {days}", dir.display());
     Some((Condition::disk_filling(server), "disk-filling", reason))

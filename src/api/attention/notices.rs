@@ -2,18 +2,12 @@
 
 use axum::extract::State;
 
-use crate::http::extract::{Json, Query};
-use crate::http::view;
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Query};
+use context::http::view;
+use context::{AdminApi, Problem};
+use inventory::stock::shortfalls::is_premature;
 use node::queue::notice::OperatorNotice;
 use schema::page::{ListPage, Paging};
-use state::notices::{Notice, NoticeEvent};
-
-/// Returns true for the notice of a shortfall whose SKU still awaits its first count.
-pub(crate) fn is_premature(admin: &AdminApi, notice: &Notice) -> bool {
-    matches!(notice.event, NoticeEvent::Shortfall { .. })
-        && admin.read().state().awaits_count(&notice.sku)
-}
 
 /// Notices of the last seven days, in the order of the log.
 ///

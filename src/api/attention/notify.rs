@@ -16,8 +16,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::ITEMS_MAX;
 use super::items::hash;
-use crate::{AdminApi, Problem};
 use config::{ChatConfig, MailConfig, NotifyConfig};
+use context::{AdminApi, Problem};
 use outbound::message::Message;
 use outbound::{chat, mail};
 use runtime::Backoff;
@@ -79,7 +79,8 @@ impl<'a> Target<'a> {
         let delivery = async {
             match self {
                 Self::Mail(config) => {
-                    let id = crate::random_id().map_err(|problem| problem.detail().to_string())?;
+                    let id =
+                        context::random_id().map_err(|problem| problem.detail().to_string())?;
                     mail::send(config, message, &id).await
                 }
                 Self::Chat(config) => chat::send(config, message).await,
@@ -103,7 +104,7 @@ async fn commit(admin: &AdminApi, name: &str, event: RecipientEvent) -> Result<(
 }
 
 /// Sends a test message with mail settings that are not saved yet.
-pub(crate) async fn try_mail(admin: &AdminApi, config: &NotifyConfig) -> Result<(), String> {
+pub async fn try_mail(admin: &AdminApi, config: &NotifyConfig) -> Result<(), String> {
     let Some(mail) = &config.mail else { return Ok(()) };
     Target::Mail(mail).send(admin, &Message::test(config)).await
 }

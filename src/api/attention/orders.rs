@@ -10,7 +10,7 @@ use state::{Data, Millis, State};
 
 use super::findings::Findings;
 use super::items::{examples, named, product};
-use crate::stock::preorders::open_orders;
+use inventory::stock::preorders::open_orders;
 use schema::conditions::{Code, Condition};
 
 /// The days after which an open order waits for a person.

@@ -11,7 +11,7 @@ use state::{Data, Millis};
 
 use super::items::{examples, product};
 use super::shops::ShopCheck;
-use crate::AdminApi;
+use context::AdminApi;
 use schema::conditions::{Code, Condition};
 use state::sync::DueListings;
 

@@ -8,8 +8,9 @@ use state::{Data, State};
 
 use super::findings::Findings;
 use super::items::named;
-use crate::AdminApi;
-use crate::cluster::{members::of_other_release, rotation};
+use context::AdminApi;
+use context::keys::{has_unsaved_key, rotation_status};
+use context::readiness::of_other_release;
 use schema::attention::RecipientDetails;
 use schema::conditions::Condition;
 
@@ -84,7 +85,7 @@ pub(super) fn keys(found: &mut Findings, admin: &AdminApi, status: &NodeStatus, 
         return;
     }
     let data = state.data();
-    let keys = rotation::view(&admin.config, status, data);
+    let keys = rotation_status(&admin.config, status, data);
     if let Some((progress, rotation)) = keys.running.zip(data.trust.rotation.as_ref()) {
         found
             .add(Condition::rotation_unfinished().since(rotation.began).reason(progress.summary()));
@@ -94,7 +95,7 @@ pub(super) fn keys(found: &mut Findings, admin: &AdminApi, status: &NodeStatus, 
     }
     if keys.needs_export {
         found.add(Condition::key_not_exported());
-    } else if admin.config.backup.is_some() && admin.has_unsaved_key(state) {
+    } else if admin.config.backup.is_some() && has_unsaved_key(admin, state) {
         found.add(Condition::recovery_key_unsaved());
     }
 }

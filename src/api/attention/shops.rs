@@ -11,12 +11,14 @@ use state::erp::DatabaseStage;
 use state::limits::{DAY_MS, MINUTE_MS};
 use state::links::catalogue::{EntrySet, Hindrance, LinkState};
 use state::order::OrderSet;
+use state::{Data, Millis};
 
 use super::findings::Findings;
 use super::items::{self, examples, named};
 use super::{faults, local, pushes};
-use crate::AdminApi;
-use crate::channels::{checkout, erp};
+use context::AdminApi;
+use inventory::erp;
+use inventory::stock::locations::previous_places;
 use runtime::clock::rfc3339;
 use schema::attention::AttentionKind;
 use schema::conditions::{Code, Condition};
@@ -65,7 +67,7 @@ pub(super) fn list(
     check.erp();
     super::masters::drifts(found, state, name);
     super::waiting::list(found, data, name, state.waiting_units(name));
-    for condition in checkout::conditions(data, name, found.now) {
+    for condition in checkout_conditions(data, name, found.now) {
         found.add(condition);
     }
     if let Some(restored) = data.awaits_orders() {
@@ -155,7 +157,7 @@ impl ShopCheck<'_> {
         let Some(closure) = closed else { return };
         let selling = [
             self.state.catalogue_counts(name).unlinked,
-            crate::http::view::count(self.state.failures().count(name)),
+            context::http::view::count(self.state.failures().count(name)),
         ];
         let [unlinked, refused] =
             selling.map(|count| if count > 0 { count.to_string() } else { String::new() });
@@ -214,9 +216,7 @@ impl ShopCheck<'_> {
         }
         // The audit checks a place that is mapped again.
         let is_unmapped = |place: &&str| places.locations.get(*place).is_none_or(String::is_empty);
-        for place in
-            crate::channels::places::previous_places(&self.channel.definition).filter(is_unmapped)
-        {
+        for place in previous_places(&self.channel.definition).filter(is_unmapped) {
             let condition = Condition::place_abandoned(channel, named(place));
             self.found.add(condition.keyed(format!("{channel}/former/{place}")));
         }
@@ -266,4 +266,15 @@ impl ShopCheck<'_> {
 /// The last write of another program, while that is an item.
 pub(super) fn second_writer_at(channel: &state::channel::Channel, now: u64) -> Option<u64> {
     channel.second_writer.seen_at.filter(|at| now < at + DAY_MS)
+}
+
+/// The conditions of a shop that has sold without a check.
+fn checkout_conditions(data: &Data, name: &str, now: Millis) -> impl Iterator<Item = Condition> {
+    let protection = data.protection(name);
+    let unchecked = protection
+        .unchecked(now)
+        .map(|(count, at)| Condition::checkouts_unchecked(name, count).since(at));
+    let bypassed =
+        protection.bypassed_since(now).map(|at| Condition::checkout_silent(name).since(at));
+    unchecked.into_iter().chain(bypassed)
 }

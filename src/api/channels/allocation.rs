@@ -13,9 +13,10 @@ use state::order::CloseAs;
 use state::{Command, Data, Reply};
 use utoipa::ToSchema;
 
-use crate::http::extract::{Json, Path, Query, RequestBody};
-use crate::wording::part_of;
-use crate::{AdminApi, Problem, imports, orders};
+use context::http::extract::{Json, Path, Query, RequestBody};
+use context::wording::part_of;
+use context::{AdminApi, Problem};
+use inventory::orders;
 use runtime::text::grouped;
 use schema::changes::{DryRun, Preview};
 use schema::manage::{ChannelRemoval, RemovalProgress};
@@ -67,20 +68,18 @@ pub(crate) struct NewPolicies {
 #[utoipa::path(get, path = "/v1/policies", operation_id = "get_policies",
     tag = "channels", responses((status = 200, body = Policies)))]
 pub(crate) async fn policies(State(admin): State<AdminApi>) -> Result<Json<Policies>, Problem> {
-    admin.policies().await.map(Json)
+    current_policies(&admin).await.map(Json)
 }
 
-impl AdminApi {
-    async fn policies(&self) -> Result<Policies, Problem> {
-        let read = |data: &Data| Policies {
-            version: data.policies_version,
-            policies: data.policies.iter().map(Into::into).collect(),
-            warnings: warnings(data),
-            change: None,
-            preview: None,
-        };
-        self.read_state(move |frozen, _| Ok(read(&frozen.data))).await
-    }
+async fn current_policies(admin: &AdminApi) -> Result<Policies, Problem> {
+    let read = |data: &Data| Policies {
+        version: data.policies_version,
+        policies: data.policies.iter().map(Into::into).collect(),
+        warnings: warnings(data),
+        change: None,
+        preview: None,
+    };
+    admin.read_state(move |frozen, _| Ok(read(&frozen.data))).await
 }
 
 /// Replaces the allocation policies. Quantities are pushed accordingly.
@@ -100,7 +99,7 @@ pub(crate) async fn put_policies(
     let NewPolicies { policies, version: replaces, .. } = request;
     let rules = policies.iter().map(Into::into).collect();
     let done = imports::policies(&admin, &headers, rules, replaces, dry_run).await?;
-    let mut response = admin.policies().await?;
+    let mut response = current_policies(&admin).await?;
     if dry_run {
         (response.policies, response.warnings) = (policies, Vec::new());
     }

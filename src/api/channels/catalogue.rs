@@ -2,7 +2,6 @@
 
 use axum::extract::State;
 use axum::http::HeaderMap;
-use connectors::kind::IdOf;
 use state::Command;
 use state::changes::ActionRequest;
 use state::collections::buckets;
@@ -11,10 +10,10 @@ use state::links::catalogue::{
 };
 use state::links::names::NameSource;
 
-use crate::http::extract::{Json, Path, Query, RequestBody};
-use crate::http::view;
-use crate::stock::skus::prefixed_id;
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Path, Query, RequestBody};
+use context::http::view;
+use context::{AdminApi, Problem};
+use inventory::stock::skus::{full_id, kind_of};
 use runtime::clock::rfc3339;
 use schema::OpenEnum;
 use schema::catalogue::{
@@ -64,20 +63,6 @@ pub(crate) fn mode(linking: &OpenEnum<Linking>) -> Result<LinkMode, Problem> {
         Some(Linking::Create) => Ok(LinkMode::Create),
         None => Err(Problem::invalid_field("linking", "manual, match or create")),
     }
-}
-
-/// The kind of a channel that exists.
-pub(crate) fn kind_of(state: &state::State, channel: &str) -> Result<String, Problem> {
-    let kind = state.data().channels.get(channel).map(|channel| channel.definition.kind.clone());
-    kind.ok_or_else(|| Problem::missing(format!("there is no channel {channel:?}")))
-}
-
-/// An id as the state has it. It may be given as the bare number of a listing or a variant.
-pub(crate) fn full_id(state: &state::State, channel: &str, kind: &str, id: &str) -> String {
-    let [item, variant] =
-        [IdOf::Listing, IdOf::Variant].map(|what| prefixed_id(kind, what, id.trim()));
-    let is_known = |id: &str| state.entry_named(channel, id).is_some();
-    if !is_known(&item) && is_known(&variant) { variant } else { item }
 }
 
 fn reason(entry: &CatalogueEntry, has_suggestions: bool) -> String {

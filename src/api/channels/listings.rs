@@ -8,10 +8,10 @@ use state::command::RequestedChange;
 use state::limits::LISTING_ROWS_MAX;
 use state::links::names::{ItemId, NameSource};
 
-use crate::http::extract::{Json, Query, RequestBody};
-use crate::http::view::first;
-use crate::stock::skus::{check, spec};
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Query, RequestBody};
+use context::http::view::first;
+use context::{AdminApi, Problem};
+use inventory::stock::skus::{check, spec};
 use node::replica::Frozen;
 use runtime::clock::rfc3339;
 use schema::mapping::{LinkSource, ListedName, ListingRow, Listings, ListingsQuery, SavedListings};

@@ -12,19 +12,25 @@ use state::channel::{Channel, Definition};
 use state::listing::{Listing, ListingKey};
 use state::{Command, Data};
 
-use super::preview::{LISTED_MAX, Rehearsal, is_many};
-use super::token;
 use crate::channels::connect::share::without_share;
 use crate::channels::pushes::{changeable, shown};
-use crate::http::extract::{Json, Path, Query};
-use crate::http::view::count;
-use crate::imports::run::{begun, patiently};
-use crate::wording::{counted, part_of};
-use crate::{AdminApi, Problem};
+use crate::cluster::backup::activate_copy;
+use context::changes::{begun, token};
+use context::http::extract::{Json, Path, Query};
+use context::http::propose::patiently;
+use context::http::route::{Route, routes};
+use context::http::view::count;
+use context::wording::{counted, part_of};
+use context::{AdminApi, Problem};
+use inventory::changes::preview::{LISTED_MAX, Rehearsal, is_many, rehearse};
 use runtime::clock::rfc3339;
 use runtime::text::grouped;
 use schema::changes::DryRun;
 use schema::manage::{ListingDifference, LiveChannel, LivePreview};
+
+pub(crate) const ROUTES: &[Route] = routes! {
+    Write: live;
+};
 
 /// Quantities in one command.
 const CHUNK_ROWS: usize = 1_000;
@@ -175,7 +181,7 @@ async fn go_live(
     let definition = Definition { shadow: false, ..channel.definition.clone() };
     let command = Command::PutChannel { name: name.into(), definition };
     let (tried, own) = (command.clone(), name.to_string());
-    let compared = admin.rehearse(move |rehearsal| {
+    let compared = rehearse(admin, move |rehearsal| {
         rehearsal.apply(tried)?;
         Ok(Comparison::of(rehearsal, &own, &channel))
     });
@@ -183,7 +189,7 @@ async fn go_live(
     if dry_run {
         return Ok(Some((None, preview)));
     }
-    admin.activate(schema::cluster::Activation::default()).await?;
+    activate_copy(admin, schema::cluster::Activation::default()).await?;
     let header = ChangeHeader {
         kind: ChangeKind::Live,
         name: name.into(),

@@ -6,29 +6,15 @@ use sheets::time::Times;
 use state::Command;
 
 use super::pushes::{redefine, shown};
-use crate::http::extract::{Json, Path, RequestBody};
-use crate::stock::locations;
-use crate::{AdminApi, Problem, channels};
+use crate::channels;
 use connectors::settings::CallLimits;
-use node::leader::chores::{missing_channel_hint, missing_channels};
+use context::http::extract::{Json, Path, RequestBody};
+use context::{AdminApi, Problem};
+use inventory::stock::locations;
+use node::leader::chores::missing_channels;
 use schema::channels::ChannelDetails;
 use schema::manage::{ChannelEdit, CloseRequest, MissingChannels};
 use types::errors;
-
-impl AdminApi {
-    /// The error for a channel that the cluster lacks. It names the fix if this node's config file has the channel.
-    pub(crate) fn no_channel(&self, name: &str) -> Problem {
-        let in_file = self.config.channel(name).filter(|channel| !channel.is_connected);
-        let fix = in_file.map(|_| format!(": {}", missing_channel_hint(name))).unwrap_or_default();
-        Problem::missing(format!("there is no channel {name:?}{fix}"))
-    }
-
-    /// Refuses a channel that the cluster lacks.
-    pub(crate) fn check_channel(&self, name: &str) -> Result<(), Problem> {
-        let is_known = self.read().state().data().channels.contains_key(name);
-        if is_known { Ok(()) } else { Err(self.no_channel(name)) }
-    }
-}
 
 /// The channels of this node's config file that the cluster lacks.
 #[utoipa::path(get, path = "/v1/config/channels", operation_id = "list_missing_channels", tag = "channels",

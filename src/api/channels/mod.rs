@@ -8,6 +8,7 @@ pub(crate) mod drifts;
 pub(crate) mod erp;
 pub(crate) mod explain;
 pub(crate) mod listings;
+pub(crate) mod live;
 pub(crate) mod manage;
 pub(crate) mod places;
 pub(crate) mod pushes;
@@ -21,12 +22,12 @@ use state::channel::closing::Closure;
 use state::limits::{DEDUP_WINDOW_MAX_MS, MINUTE_MS, NAME_LEN_MAX};
 use state::{Command, Data};
 
-use super::{AdminApi, Problem};
-use crate::http::extract::{Json, Path, Query, RequestBody};
-use crate::http::route::{Route, routes};
-use crate::stock::locations;
 use connectors::ChannelKind;
 use connectors::settings::{CHANNEL_NAME_RULE, is_channel_name};
+use context::http::extract::{Json, Path, Query, RequestBody};
+use context::http::route::{Route, routes};
+use context::{AdminApi, Problem};
+use inventory::stock::locations;
 use node::metrics::WrongQuantityTimes;
 use node::replica::Replica;
 use runtime::clock::rfc3339;
@@ -195,7 +196,7 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
     let now = state.data().now;
     let paused = if channel.is_paused(now) { channel.paused.as_ref() } else { None };
     let next = state.due().of(name).next().map(|(deadline, _)| deadline);
-    let conditions = crate::attention::of_channel(admin, state, name);
+    let conditions = attention::of_channel(admin, state, name);
     Some(ChannelDetails {
         name: name.into(),
         definition: to_api(channel.definition.clone()),
@@ -211,7 +212,7 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
         uncounted: state.counts(name).uncounted,
         missing: state.counts(name).missing,
         held: state.counts(name).held,
-        off_sale: crate::stock::off_sale::of_channel(state, name),
+        off_sale: inventory::stock::off_sale::of_channel(state, name),
         change: None,
         paused: paused.map(|paused| PauseReason {
             since: rfc3339(paused.since),
@@ -237,7 +238,7 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
             webhook_delay_ms: pace.webhooks.delay_ms,
             unreadable_webhooks: pace.webhooks.unreadable,
         }),
-        erp: erp::details(state, name, channel),
+        erp: inventory::erp::details(state, name, channel),
         catalogue: Some(crate::channels::catalogue::details(state, name)),
         checkout: checkout::details(state.data(), name),
         notes: conditions.iter().map(AttentionItem::note).collect(),

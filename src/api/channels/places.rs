@@ -7,21 +7,14 @@ use state::Command;
 use state::channel::Definition;
 use state::limits::{NAME_LEN_MAX, PLACES_MAX};
 
-use crate::http::extract::{Json, Path, Query};
-use crate::stock::locations;
-use crate::stock::skus::prefixed_id;
-use crate::{AdminApi, Problem};
 use connectors::kind::IdOf;
 use connectors::places::ListedPlace;
+use context::http::extract::{Json, Path, Query};
+use context::{AdminApi, Problem};
+use inventory::stock::locations;
+use inventory::stock::locations::{PREVIOUS_KEYS, previous_places};
+use inventory::stock::skus::prefixed_id;
 use schema::channels::{ChannelPlaces, PlaceListed, PlacesQuery};
-
-/// The settings of a definition that name former default places, the latest first. Only release 0.5 added any.
-const PREVIOUS_KEYS: [&str; 3] = ["former_location_1", "former_location_2", "former_location_3"];
-
-/// Former default places that were never set to 0. They may hold a merchant's own quantities by now, so a person decides.
-pub(crate) fn previous_places(definition: &Definition) -> impl Iterator<Item = &str> {
-    PREVIOUS_KEYS.iter().filter_map(|key| definition.settings.get(*key).map(String::as_str))
-}
 
 /// Keeps the [`previous_places`] in a definition that replaces `old`.
 pub(super) fn keep_previous(old: &Definition, new: &mut Definition) {
@@ -59,7 +52,7 @@ async fn fetch_places(
     name: &str,
     channel_state: &state::channel::Channel,
 ) -> Result<Vec<PlaceListed>, Problem> {
-    let newest = super::erp::config(admin, name);
+    let newest = inventory::erp::config(admin, name);
     let (running, configured) = (admin.config.channel(name), newest.as_ref());
     let source =
         running.or(configured).and_then(config::ChannelConfig::source).ok_or_else(|| {

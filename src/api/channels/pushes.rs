@@ -11,8 +11,8 @@ use state::listing::sku_of;
 use state::{Command, Data, Id, Millis};
 
 use crate::channels;
-use crate::http::extract::{Json, Path, Query, RequestBody};
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Path, Query, RequestBody};
+use context::{AdminApi, Problem};
 use node::metrics::notes::ListingNote;
 use runtime::clock::{parse_rfc3339, rfc3339};
 use schema::channels::{
@@ -121,7 +121,7 @@ pub(crate) async fn switch(
             (pushes, kind.is_some_and(|kind| kind.compares(pushes)));
     };
     let verb = if pushes { "Turned on updates to" } else { "Turned off updates to" };
-    crate::changes::history::rename(verb, &name);
+    context::changes::history::rename(verb, &name);
     redefine(&admin, &name, switch).await?;
     if pushes && overwrite {
         admin.change(&Command::Overrule { channel: name.clone() }).await?;
@@ -189,7 +189,7 @@ pub(crate) async fn push(
         }
     }
     if let (Some(sku), Some(_)) = (&sku, release_through) {
-        crate::changes::history::rename("Released missing units of", &format!("{sku} in {name}"));
+        context::changes::history::rename("Released missing units of", &format!("{sku} in {name}"));
     }
     let push = RequestedChange::Push { channel: name.clone(), sku, release_through };
     let change =

@@ -7,19 +7,19 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
-use cluster::{Member, RestoreAs, RestoreError, codec};
+use cluster::{Member, RestoreAs, codec};
 use config::ChannelConfig;
 use futures::StreamExt as _;
 use state::Command;
 use state::machine::identity::IdentityEvent;
 use state::machine::restore::RestorePlan;
 
-use crate::http::extract::{Json, Query};
-use crate::http::view::DONE;
-use crate::stock::export;
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Query};
+use context::http::view::DONE;
+use context::keys::has_unsaved_key;
+use context::{AdminApi, Problem};
+use inventory::stock::export;
 use node::backup::{BackupKeys, BackupLayers};
-use node::credentials::all_sealed;
 use runtime::clock::rfc3339;
 use schema::cluster::{Activation, BackupQuery, BackupStatus, Confirmation, RestoreQuery};
 
@@ -30,7 +30,7 @@ pub(crate) async fn status(State(admin): State<AdminApi>) -> Json<BackupStatus> 
     let (settings, progress) =
         (admin.config.backup.as_ref(), admin.metrics.backup.progress().clone());
     let (failed_at, failure) = progress.failure.unzip();
-    let recovery_key_unsaved = admin.has_unsaved_key(admin.read().state());
+    let recovery_key_unsaved = has_unsaved_key(&admin, admin.read().state());
     Json(BackupStatus {
         schedule: settings.map(|settings| settings.schedule.clone()),
         to: settings.map(|settings| settings.to.clone()),
@@ -105,7 +105,7 @@ pub(crate) async fn restore(
         let _turn = turn;
         let chunks = body.into_data_stream().map(|chunk| chunk.map_err(io::Error::other));
         let role = if shadow { RestoreAs::Copy } else { RestoreAs::Successor };
-        let plan = |members: &[Member]| codec::encode(&admin.restore_plan(shadow, members));
+        let plan = |members: &[Member]| codec::encode(&restore_plan(&admin, shadow, members));
         admin.raft.restore(chunks, role, plan).await
     });
     restored.await.map_err(|error| Problem::internal(error.to_string()))??;
@@ -125,65 +125,40 @@ pub(crate) async fn activate(
     Query(activation): Query<Activation>,
 ) -> Result<Json<Confirmation>, Problem> {
     admin.barrier().await?;
-    admin.activate(activation).await?;
+    activate_copy(&admin, activation).await?;
     Ok(DONE)
 }
 
-impl AdminApi {
-    /// Returns true if a restore needs a recovery key that nobody has saved.
-    pub(crate) fn has_unsaved_key(&self, state: &state::State) -> bool {
-        let data = state.data();
-        let is_unsaved = !self.vault.keys.unsaved(data).is_empty();
-        (is_unsaved || data.trust.awaits_export) && all_sealed(data).next().is_some()
+/// Lifts the limits of a copy, unless its original responds.
+pub(crate) async fn activate_copy(admin: &AdminApi, activation: Activation) -> Result<(), Problem> {
+    let original = admin.read().state().data().identity.copy_of.clone();
+    let Some(original) = original else { return Ok(()) };
+    let member = |(id, peer)| Member { id, peer, region: String::new(), admin: String::new() };
+    let members: Vec<_> = original.members.into_iter().map(member).collect();
+    if !activation.original_destroyed
+        && let Some(id) = Box::pin(admin.raft.still_running(&members)).await
+    {
+        let reason = format!(
+            "this cluster is a restored copy, and node {id} of its original still answers. Both would sell the same \
+             stock: stop all nodes of the original first"
+        );
+        return Err(Problem::conflict("still_there", reason));
     }
-
-    /// Lifts the limits of a copy, unless its original responds.
-    pub(crate) async fn activate(&self, activation: Activation) -> Result<(), Problem> {
-        let original = self.read().state().data().identity.copy_of.clone();
-        let Some(original) = original else { return Ok(()) };
-        let member = |(id, peer)| Member { id, peer, region: String::new(), admin: String::new() };
-        let members: Vec<_> = original.members.into_iter().map(member).collect();
-        if !activation.original_destroyed
-            && let Some(id) = Box::pin(self.raft.still_running(&members)).await
-        {
-            let reason = format!(
-                "this cluster is a restored copy, and node {id} of its original still answers. Both would sell the same \
-                 stock: stop all nodes of the original first"
-            );
-            return Err(Problem::conflict("still_there", reason));
-        }
-        self.change(&Command::Identity(IdentityEvent::Activated)).await
-    }
-
-    /// The plan for a restore, by this node's config file.
-    fn restore_plan(&self, shadow: bool, members: &[Member]) -> RestorePlan {
-        let named = |is_meant: fn(&ChannelConfig) -> bool| {
-            let meant = self.config.channels.iter().filter(|channel| is_meant(channel));
-            meant.map(|channel| channel.name.clone()).collect()
-        };
-        RestorePlan {
-            id: node::identity::new_id(),
-            copy_of: shadow
-                .then(|| members.iter().map(|member| (member.id, member.peer.clone())).collect()),
-            now: runtime::clock::now_ms(),
-            polled: named(|channel| channel.api.is_some() && channel.poll.every().0 > 0),
-            shadow: (!shadow).then(|| named(|channel| channel.shadow)),
-        }
-    }
+    admin.change(&Command::Identity(IdentityEvent::Activated)).await
 }
 
-impl From<RestoreError> for Problem {
-    fn from(error: RestoreError) -> Self {
-        let reason = error.to_string();
-        match error {
-            RestoreError::AlreadyInitialised => Self::conflict(
-                "initialised",
-                format!("{reason}. If a restore was cut off, it is done"),
-            ),
-            RestoreError::StillThere(_) => Self::conflict("still_there", reason),
-            RestoreError::Unusable(_) => Self::unprocessable("backup", reason),
-            RestoreError::Broken(_) => Self::bad_request(reason),
-            RestoreError::Failed(_) => Self::unavailable(reason),
-        }
+/// The plan for a restore, by this node's config file.
+fn restore_plan(admin: &AdminApi, shadow: bool, members: &[Member]) -> RestorePlan {
+    let named = |is_meant: fn(&ChannelConfig) -> bool| {
+        let meant = admin.config.channels.iter().filter(|channel| is_meant(channel));
+        meant.map(|channel| channel.name.clone()).collect()
+    };
+    RestorePlan {
+        id: node::identity::new_id(),
+        copy_of: shadow
+            .then(|| members.iter().map(|member| (member.id, member.peer.clone())).collect()),
+        now: runtime::clock::now_ms(),
+        polled: named(|channel| channel.api.is_some() && channel.poll.every().0 > 0),
+        shadow: (!shadow).then(|| named(|channel| channel.shadow)),
     }
 }

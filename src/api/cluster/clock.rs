@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use axum::extract::State;
 
-use crate::http::extract::Json;
-use crate::http::view::DONE;
-use crate::{AdminApi, Problem};
+use context::http::extract::Json;
+use context::http::view::DONE;
+use context::{AdminApi, Problem};
 use schema::cluster::Confirmation;
 
 /// Has this node follow its machine's clock after a jump or a long downtime.

@@ -2,8 +2,8 @@
 
 use axum::extract::State;
 
-use crate::http::extract::Json;
-use crate::{AdminApi, Problem, attention};
+use context::http::extract::Json;
+use context::{AdminApi, Problem};
 use schema::attention::{AttentionItem, AttentionKind, AttentionList};
 use schema::cluster::{HealthFinding, MemberSpec, NodeHealth};
 use schema::conditions::{Code, Severity};

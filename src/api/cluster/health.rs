@@ -1,27 +1,21 @@
 //! Probes and metrics.
 
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use axum::Json;
 use axum::extract::{RawQuery, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use cluster::Role;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::members::release_obstacle;
-use crate::{AdminApi, Problem, attention};
-use config::Ack;
+use context::readiness::{not_ready, obstacles};
+use context::{AdminApi, Problem};
 use node::metrics::{ConditionCounts, ConditionLabels, Scrape};
 use schema::attention::AttentionList;
 
 /// How long a scrape waits for the list of things that wait for a person.
 const LIST_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// The time after which a sync counts as hanging. `deploy/monitoring/alerts.yml` has the same.
-const SYNC_HANGS: Duration = Duration::from_secs(30);
 
 /// The state of the process.
 #[derive(Serialize, ToSchema)]
@@ -62,101 +56,6 @@ pub(crate) async fn readyz(State(admin): State<AdminApi>, RawQuery(query): RawQu
     (code, Json(Readiness { ready, reasons })).into_response()
 }
 
-/// A reason why this node is not ready.
-pub(crate) struct Obstacle {
-    pub(crate) reason: String,
-    pub(crate) cause: ObstacleCause,
-}
-
-/// The part of a node that keeps it from being ready.
-pub(crate) enum ObstacleCause {
-    Inbox,
-    /// It is no member, reaches no majority or no leader, or awaits the commit index of a new leader.
-    Cluster,
-    Behind,
-    Certificate,
-    Disk,
-    Stopping,
-}
-
-impl AdminApi {
-    /// The reasons why this node cannot take webhooks and writes now.
-    #[must_use]
-    pub fn unready_reasons(&self) -> Vec<String> {
-        not_ready(self, true)
-    }
-}
-
-/// The reasons why this node is not ready, in words.
-pub(crate) fn not_ready(admin: &AdminApi, needs_leader: bool) -> Vec<String> {
-    obstacles(admin, needs_leader).into_iter().map(|obstacle| obstacle.reason).collect()
-}
-
-/// The reasons why this node is not ready.
-pub(crate) fn obstacles(admin: &AdminApi, needs_leader: bool) -> Vec<Obstacle> {
-    let mut all = Vec::new();
-    let mut add = |cause, reason: String| all.push(Obstacle { reason, cause });
-    if let Err(busy) = admin.inbox.ready() {
-        add(ObstacleCause::Inbox, busy.to_string());
-    }
-    let status = admin.raft.status();
-    if status.role == Role::Uninitialised || !admin.read().outline().seeded {
-        add(ObstacleCause::Cluster, "this node is not part of a cluster yet".into());
-    }
-    if status.removed {
-        add(ObstacleCause::Cluster, "this node was removed from the cluster".into());
-    }
-    if status.behind() > admin.config.ready.max_lag {
-        add(
-            ObstacleCause::Behind,
-            format!("the replica is {} log entries behind", status.behind()),
-        );
-    }
-    // Under "quorum" a webhook is answered only once it is committed.
-    if needs_leader || admin.config.ingest.ack == Ack::Quorum {
-        if !status.has_majority() {
-            let (reached, voters) = status.voters_reached();
-            add(
-                ObstacleCause::Cluster,
-                format!("no majority: {reached} of {voters} voters can be reached"),
-            );
-        }
-        match status.leader {
-            None => add(ObstacleCause::Cluster, "no leader is known".into()),
-            Some(leader) if !status.reaches_leader() => {
-                add(ObstacleCause::Cluster, format!("the leader, node {leader}, does not answer"));
-            }
-            Some(leader) if status.leader_committed.is_none() => {
-                add(
-                    ObstacleCause::Cluster,
-                    format!("node {leader} has not said yet how far the log is committed"),
-                );
-            }
-            Some(_) => {}
-        }
-        if admin.read().awaits_switch() {
-            add(ObstacleCause::Cluster, node::identity::IS_REPLAYING.into());
-        }
-        if let Some(reason) = release_obstacle(&status) {
-            add(ObstacleCause::Cluster, reason);
-        }
-    }
-    if let Some(status) = admin.tls.public_status().filter(|status| status.is_refused) {
-        add(ObstacleCause::Certificate, status.error.unwrap_or_default());
-    }
-    let unfinished = admin.metrics.fitness.unfinished_sync();
-    if unfinished >= SYNC_HANGS {
-        add(
-            ObstacleCause::Disk,
-            format!("its disk has not finished a sync for {} s", unfinished.as_secs()),
-        );
-    }
-    if admin.is_stopping.load(Relaxed) {
-        add(ObstacleCause::Stopping, "this node is about to stop".into());
-    }
-    all
-}
-
 fn condition_counts(list: &AttentionList) -> ConditionCounts {
     let codes = list.counts.iter().flat_map(|count| {
         [(false, count.total), (true, count.hidden)].map(|(hidden, number)| {
@@ -182,9 +81,9 @@ pub(crate) async fn metrics(
         attention::shared(&admin, attention::ITEMS_DEFAULT, true),
     )
     .await;
-    let audits = crate::audits::overview::views(&admin, admin.read().state());
+    let audits = attention::audits::overview::views(&admin, admin.read().state());
     let scrape = Scrape {
-        audits: audits.iter().filter_map(crate::audits::overview::AuditView::counts).collect(),
+        audits: audits.iter().filter_map(attention::audits::overview::AuditView::counts).collect(),
         status: admin.raft.status(),
         tls: &admin.tls,
         is_ready: obstacles(&admin, false).is_empty(),

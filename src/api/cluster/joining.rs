@@ -17,13 +17,13 @@ use state::people::CredentialId;
 use state::{Command, Key, Reply};
 
 use crate::access::invitations;
-use crate::http::access;
-use crate::http::extract::{Json, Path, RequestBody};
-use crate::http::view::DONE;
-use crate::{AdminApi, Problem};
 use config::Invitation;
 use connectors::key;
 use connectors::settings::is_host;
+use context::http::access;
+use context::http::extract::{Json, Path, RequestBody};
+use context::http::view::DONE;
+use context::{AdminApi, Problem};
 use node::tls::authority_of;
 use runtime::clock::{now_ms, rfc3339};
 use runtime::http::{Caller, is_loopback};
@@ -64,73 +64,66 @@ fn spent() -> Problem {
     Problem::forbidden(format!("the token was used before, and works once; {ANOTHER}"))
 }
 
-impl AdminApi {
-    /// Commits a record. Returns false if its key has one with another content.
-    async fn record_once(&self, record: Key, content: Key) -> Result<bool, Problem> {
-        let request = ApiRequest::Change(RequestedChange::Noted);
-        let (index, reply) = self
-            .propose(&Command::Request {
-                idempotency: Some((record, content)),
-                request,
-                token: None,
-            })
-            .await?;
-        self.caught_up(index).await?;
-        Ok(!matches!(reply, Reply::KeyReused))
-    }
+/// Commits a record. Returns false if its key has one with another content.
+async fn record_once(admin: &AdminApi, record: Key, content: Key) -> Result<bool, Problem> {
+    let request = ApiRequest::Change(RequestedChange::Noted);
+    let (index, reply) = admin
+        .propose(&Command::Request { idempotency: Some((record, content)), request, token: None })
+        .await?;
+    admin.caught_up(index).await?;
+    Ok(!matches!(reply, Reply::KeyReused))
+}
 
-    /// Keeps invited nodes from getting an id.
-    pub(crate) async fn record_id(&self, id: u64) -> Result<(), Problem> {
-        let is_new = self.read().state().data().highest_node < id;
-        if is_new { self.change(&Command::NodeIdUsed(id)).await } else { Ok(()) }
-    }
+/// Keeps invited nodes from getting an id.
+pub(crate) async fn record_id(admin: &AdminApi, id: u64) -> Result<(), Problem> {
+    let is_new = admin.read().state().data().highest_node < id;
+    if is_new { admin.change(&Command::NodeIdUsed(id)).await } else { Ok(()) }
+}
 
-    /// Records an invitation, and returns its id.
-    async fn open_invitation(
-        &self,
-        invitation: &Invitation,
-        made_by: &str,
-    ) -> Result<String, Problem> {
-        let (key, open) = (
-            record(invitation, "used"),
-            OpenInvitation { ends: invitation.ends, made_by: made_by.into() },
-        );
-        self.change(&Command::Trust(TrustEvent::Invite(key, open))).await?;
-        invitations::bind(self, made_by, CredentialId::NodeInvitation(key)).await?;
-        Ok(id_of(&key))
-    }
+/// Records an invitation, and returns its id.
+async fn open_invitation(
+    admin: &AdminApi,
+    invitation: &Invitation,
+    made_by: &str,
+) -> Result<String, Problem> {
+    let (key, open) = (
+        record(invitation, "used"),
+        OpenInvitation { ends: invitation.ends, made_by: made_by.into() },
+    );
+    admin.change(&Command::Trust(TrustEvent::Invite(key, open))).await?;
+    invitations::bind(admin, made_by, CredentialId::NodeInvitation(key)).await?;
+    Ok(id_of(&key))
+}
 
-    /// Refuses an invitation that this cluster has not made, or has withdrawn.
-    ///
-    /// Data of release 0.3 has unlisted invitations, which only a rotation withdraws.
-    fn check_invitation(&self, invitation: &Invitation) -> Result<(), Problem> {
-        let (used, is_unlisted) =
-            (record(invitation, "used"), self.recorded(&record(invitation, "made")).is_some());
-        let replica = self.read();
-        let data = replica.state().data();
-        if data.trust.invitations.contains_key(&used) || (is_unlisted && data.trust.rotations == 0)
-        {
-            Ok(())
-        } else if data.responses.get(&used).is_some() {
-            Err(spent())
-        } else {
-            Err(Problem::forbidden(format!(
-                "the token is not one of this cluster, or was withdrawn; {ANOTHER}"
-            )))
-        }
+/// Refuses an invitation that this cluster has not made, or has withdrawn.
+///
+/// Data of release 0.3 has unlisted invitations, which only a rotation withdraws.
+fn check_invitation(admin: &AdminApi, invitation: &Invitation) -> Result<(), Problem> {
+    let (used, is_unlisted) =
+        (record(invitation, "used"), recorded(admin, &record(invitation, "made")).is_some());
+    let replica = admin.read();
+    let data = replica.state().data();
+    if data.trust.invitations.contains_key(&used) || (is_unlisted && data.trust.rotations == 0) {
+        Ok(())
+    } else if data.responses.get(&used).is_some() {
+        Err(spent())
+    } else {
+        Err(Problem::forbidden(format!(
+            "the token is not one of this cluster, or was withdrawn; {ANOTHER}"
+        )))
     }
+}
 
-    /// The invitations that can still be used.
-    pub(crate) fn usable_invitations(&self) -> Vec<(Key, OpenInvitation)> {
-        let all = self.read().state().data().trust.invitations.clone();
-        all.into_iter()
-            .filter(|(key, open)| now_ms() <= open.ends && self.recorded(key).is_none())
-            .collect()
-    }
+/// The invitations that can still be used.
+pub(crate) fn usable_invitations(admin: &AdminApi) -> Vec<(Key, OpenInvitation)> {
+    let all = admin.read().state().data().trust.invitations.clone();
+    all.into_iter()
+        .filter(|(key, open)| now_ms() <= open.ends && recorded(admin, key).is_none())
+        .collect()
+}
 
-    fn recorded(&self, record: &Key) -> Option<Key> {
-        self.read().state().data().responses.get(record).map(|response| response.body)
-    }
+fn recorded(admin: &AdminApi, record: &Key) -> Option<Key> {
+    admin.read().state().data().responses.get(record).map(|response| response.body)
 }
 
 /// Makes a token with which one new node can join.
@@ -184,7 +177,7 @@ pub(crate) async fn invite(
         ends: now_ms() + valid_ms,
         secret: hex::encode(secret),
     };
-    let id = Some(admin.open_invitation(&invitation, &asker.name).await?);
+    let id = Some(open_invitation(&admin, &invitation, &asker.name).await?);
     Ok((
         StatusCode::CREATED,
         Json(NewInvitation {
@@ -199,7 +192,7 @@ pub(crate) async fn invite(
 #[utoipa::path(get, path = "/cluster/invitations", operation_id = "list_invitations", tag = "cluster",
     responses((status = 200, body = InvitationList)))]
 pub(crate) async fn list(State(admin): State<AdminApi>) -> Json<InvitationList> {
-    let mut all = admin.usable_invitations();
+    let mut all = usable_invitations(&admin);
     all.sort_by_key(|(_, open)| open.ends);
     let items = all.into_iter().map(|(key, open)| InvitationDetails {
         id: id_of(&key),
@@ -218,7 +211,7 @@ pub(crate) async fn withdraw(
     Path(id): Path<String>,
 ) -> Result<Json<Confirmation>, Problem> {
     admin.barrier().await?;
-    let Some((key, _)) = admin.usable_invitations().into_iter().find(|(key, _)| id_of(key) == id)
+    let Some((key, _)) = usable_invitations(&admin).into_iter().find(|(key, _)| id_of(key) == id)
     else {
         return Err(Problem::missing(
             "no open invitation has this id: `stockraft cluster invitations` lists them".into(),
@@ -248,7 +241,7 @@ pub(crate) async fn join(
         .map_err(|reason| Problem::unprocessable("token", reason))?;
     if invitation.ends < now_ms() {
         return Err(Problem::forbidden(format!("the token has ended; {ANOTHER}")));
-    } else if let Err(rejection) = admin.check_invitation(&invitation) {
+    } else if let Err(rejection) = check_invitation(&admin, &invitation) {
         access::failed_login(caller.map(|caller| caller.address), "/cluster/join", None).await;
         return Err(rejection);
     }
@@ -258,12 +251,12 @@ pub(crate) async fn join(
     let _turn = Arc::clone(&admin.turns.founding).lock_owned().await;
     admin.barrier().await?;
     invitations::end_orphans(&admin).await?;
-    admin.check_invitation(&invitation)?;
+    check_invitation(&admin, &invitation)?;
     let (used, content) = (record(&invitation, "used"), key(&body.0));
     let at_address = || {
         admin.raft.status().members.into_iter().find(|status| status.member.peer == request.peer)
     };
-    match (admin.recorded(&used), at_address()) {
+    match (recorded(&admin, &used), at_address()) {
         (Some(before), _) if before != content => return Err(spent()),
         (Some(_), Some(status)) => {
             return Ok((StatusCode::CREATED, Json(NodeGrant { id: status.member.id, ..grant })));
@@ -278,7 +271,7 @@ pub(crate) async fn join(
         }
         (_, None) => {}
     }
-    if !admin.record_once(used, content).await? {
+    if !record_once(&admin, used, content).await? {
         return Err(spent());
     }
     let member = Member {
@@ -287,7 +280,7 @@ pub(crate) async fn join(
         peer: request.peer.clone(),
         admin: request.admin.clone(),
     };
-    admin.record_id(member.id).await?;
+    record_id(&admin, member.id).await?;
     admin.raft.add_learner(member.clone()).await?;
     // Another node may have given the same id away meanwhile. A repeated request then gets the next one.
     let mut status = admin.raft.watch();

@@ -5,16 +5,18 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
-use cluster::{ChangeError, InitError, Member, MemberStatus, NodeStatus, Role};
+use cluster::{InitError, Member, MemberStatus, Role};
 use state::Command;
 use state::machine::trust::TrustEvent;
 use state::machine::versions;
 
 use super::joining::host_of;
-use super::{health, rotation};
-use crate::http::extract::{Json, Path, Query, RequestBody};
-use crate::http::view::DONE;
-use crate::{AGREEMENT, AdminApi, Problem};
+use super::joining::record_id;
+use context::http::extract::{Json, Path, Query, RequestBody};
+use context::http::view::DONE;
+use context::keys::has_keys;
+use context::readiness::{not_ready, runs_other_release};
+use context::{AGREEMENT, AdminApi, Problem};
 use node::tls::CertificateStatus;
 use runtime::clock::rfc3339;
 use schema::cluster::{
@@ -26,28 +28,6 @@ use schema::cluster::{
 /// The release of this program, such as `0.6`.
 const RELEASE: &str =
     concat!(env!("CARGO_PKG_VERSION_MAJOR"), ".", env!("CARGO_PKG_VERSION_MINOR"));
-
-fn runs_other_release(peer: &MemberStatus) -> bool {
-    peer.failure.as_ref().is_some_and(|failure| failure.is_other_release)
-}
-
-/// The voters that run another release, such as `node 2, node 3`; `None` if there are none.
-pub(crate) fn of_other_release(status: &NodeStatus) -> Option<String> {
-    let others = status.members.iter().filter(|peer| peer.voter && runs_other_release(peer));
-    let names: Vec<_> = others.map(|peer| format!("node {}", peer.member.id)).collect();
-    (!names.is_empty()).then(|| names.join(", "))
-}
-
-/// Names the voters of another release, if this node lacks a majority or a leader.
-pub(crate) fn release_obstacle(status: &NodeStatus) -> Option<String> {
-    if status.has_majority() && status.reaches_leader() {
-        return None;
-    }
-    let others = of_other_release(status)?;
-    Some(format!(
-        "another release of stockraft runs on {others}: install the same release on all nodes"
-    ))
-}
 
 fn member_view(peer: MemberStatus) -> MemberView {
     let is_same_release = !runs_other_release(&peer);
@@ -108,7 +88,7 @@ pub(crate) async fn status(State(admin): State<AdminApi>) -> Result<Json<Cluster
         backlog: admin.metrics.backlog.get(),
         deliveries: admin.metrics.applied.get(),
         dead_deliveries,
-        not_ready: health::not_ready(&admin, true),
+        not_ready: not_ready(&admin, true),
         certificates: admin.tls.statuses().into_iter().map(certificate).collect(),
     }))
 }
@@ -243,7 +223,7 @@ pub(crate) async fn update(
 
 /// Records that a node takes its id and the current keys with it.
 async fn record_leaving(admin: &AdminApi, id: u64) -> Result<(), Problem> {
-    admin.record_id(id).await?;
+    record_id(admin, id).await?;
     admin.change(&Command::Trust(TrustEvent::Leave(id))).await
 }
 
@@ -300,7 +280,7 @@ pub(crate) async fn remove(
     let replica = admin.read();
     let data = replica.state().data();
     let needs_rotation =
-        (is_member || data.trust.leaving.contains(&id)) && rotation::has_keys(&admin.config, data);
+        (is_member || data.trust.leaving.contains(&id)) && has_keys(&admin.config, data);
     Ok(Json(RemovedMember { ok: true, needs_rotation }))
 }
 
@@ -428,22 +408,12 @@ pub(crate) async fn snapshot(
     Ok(DONE)
 }
 
-impl From<ChangeError> for Problem {
-    fn from(error: ChangeError) -> Self {
-        match error {
-            ChangeError::Refused(_) => Self::conflict("refused", error.to_string()),
-            ChangeError::Unavailable(_) | ChangeError::Unknown(_) => {
-                Self::unavailable(error.to_string())
-            }
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use cluster::PeerFailure;
+    use cluster::{NodeStatus, PeerFailure};
 
     use super::*;
+    use context::readiness::release_obstacle;
 
     /// The view of node 1 of three voters, which follows `leader`.
     fn view(leader: Option<u64>, of_other_release: &[u64]) -> NodeStatus {

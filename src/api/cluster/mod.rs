@@ -9,7 +9,7 @@ pub(crate) mod members;
 pub(crate) mod rotation;
 pub(crate) mod verify;
 
-use crate::http::route::{Route, routes};
+use context::http::route::{Route, routes};
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: members::status, doctor::health, backup::status, health::metrics, rotation::status;

@@ -2,66 +2,17 @@
 
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
-use cluster::NodeStatus;
-use state::machine::trust::{Rotation, RotationStep, TrustEvent};
-use state::{Command, Data};
+use state::Command;
+use state::machine::trust::TrustEvent;
 
-use crate::http::extract::{Json, RequestBody};
-use crate::{AdminApi, Problem};
-use config::Config;
-use node::credentials::all_sealed;
+use context::http::extract::{Json, RequestBody};
+use context::keys::rotation_status;
+use context::{AdminApi, Problem};
 use node::rotation::exposed_to;
-use runtime::clock::rfc3339;
-use schema::rotation::{
-    AwaitedMember, RotationProgress, RotationRequest, RotationStage, RotationStatus,
-};
-
-/// Returns true if a member's disk has a key that protects something.
-pub(super) fn has_keys(config: &Config, data: &Data) -> bool {
-    config.peer_tls.is_some() || all_sealed(data).next().is_some()
-}
-
-fn progress(rotation: &Rotation, status: &NodeStatus) -> RotationProgress {
-    let step = match rotation.step {
-        RotationStep::Distribute => RotationStage::Distribute,
-        RotationStep::Reissue => RotationStage::Reissue,
-        RotationStep::Retire => RotationStage::Retire,
-        RotationStep::AddKey => RotationStage::AddKey,
-        RotationStep::Reseal => RotationStage::Reseal,
-    };
-    let awaited = status.members.iter().filter_map(|peer| {
-        let failure = match rotation.outcomes.get(&peer.member.id) {
-            Some(Ok(())) => return None,
-            _ if !peer.reachable => Some("it does not answer".into()),
-            Some(Err(reason)) => Some(reason.clone()),
-            None => None,
-        };
-        Some(AwaitedMember { id: peer.member.id, failure })
-    });
-    RotationProgress {
-        began_at: rfc3339(rotation.began),
-        replaces_ca: rotation.replaces_ca,
-        step: step.into(),
-        waits_for: awaited.collect(),
-    }
-}
-
-pub(crate) fn view(config: &Config, status: &NodeStatus, data: &Data) -> RotationStatus {
-    let trust = &data.trust;
-    RotationStatus {
-        running: trust.rotation.as_ref().map(|rotation| progress(rotation, status)),
-        finished_at: trust.rotated.map(rfc3339),
-        exposed_to: if has_keys(config, data) {
-            exposed_to(trust, status).into_iter().collect()
-        } else {
-            Vec::new()
-        },
-        needs_export: trust.awaits_export && all_sealed(data).next().is_some(),
-    }
-}
+use schema::rotation::{RotationRequest, RotationStatus};
 
 fn current(admin: &AdminApi) -> Json<RotationStatus> {
-    Json(view(&admin.config, &admin.raft.status(), admin.read().state().data()))
+    Json(rotation_status(&admin.config, &admin.raft.status(), admin.read().state().data()))
 }
 
 /// The progress of a key rotation, and the removed nodes that make one necessary.

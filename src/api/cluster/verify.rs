@@ -8,8 +8,8 @@ use state::command::CheckReport;
 use state::{Command, NodeId, Reply};
 use tokio::sync::Semaphore;
 
-use crate::http::extract::{Json, Query};
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Query};
+use context::{AdminApi, Problem};
 use schema::cluster::{CheckVerdict, NodeVerdict, VerifyQuery};
 
 /// How long to wait for the nodes' reports, in seconds: the default and the maximum.

@@ -17,22 +17,24 @@ const ALERT_PHRASES: [(&str, &str); 8] = [
 ];
 
 /// The reason of an alert in a merchant's words. Only whole phrases match, so names stay as they are.
-pub(crate) fn alert_reason(reason: String) -> String {
+#[must_use]
+pub fn alert_reason(reason: String) -> String {
     ALERT_PHRASES.iter().fold(reason, |text, &(stored, shown)| text.replace(stored, shown))
 }
 
 /// A number with its noun: `1 unit`, `3,399 units`.
-pub(crate) fn counted(number: impl Display, noun: &str) -> String {
+pub fn counted(number: impl Display, noun: &str) -> String {
     runtime::text::counted(grouped(number), noun)
 }
 
 /// A part with its total: `1,200 of 3,399`.
-pub(crate) fn part_of(part: impl Display, total: impl Display) -> String {
+pub fn part_of(part: impl Display, total: impl Display) -> String {
     format!("{} of {}", grouped(part), grouped(total))
 }
 
 /// A difference with its sign: `+1,200`, `-3`.
-pub(crate) fn signed(number: i64) -> String {
+#[must_use]
+pub fn signed(number: i64) -> String {
     format!("{}{}", if number < 0 { '-' } else { '+' }, grouped(number.unsigned_abs()))
 }
 

@@ -18,8 +18,8 @@ use state::command::MovementRequest;
 use state::ledger::{MovementKind, Occurrence};
 use state::{Data, Key, Millis};
 
-use crate::Problem;
-use crate::http::view::count;
+use context::Problem;
+use context::http::view::count;
 use node::replica::history::{History, HistoryError};
 use runtime::clock::rfc3339;
 use schema::changes::NewName;

@@ -1,25 +1,11 @@
 //! The rows of our own export that a person has edited. The others are old quantities, and no count.
 
-use sha2::{Digest as _, Sha256};
 use sheets::exported::{ExportedLevel, ExportedRow};
 use sheets::stock::check_units;
-use state::links::names::{composed, trimmed};
 use state::{Data, Millis};
 
 use super::chunks::PlannedLevel;
 use runtime::clock::rfc3339;
-
-/// The checksum of a row of this cluster's export. A row of another cluster, or one that was copied for another level,
-/// does not match it.
-pub(crate) fn checksum(data: &Data, sku: &str, location: &str) -> u32 {
-    let cluster = Sha256::new().chain_update(data.identity.id.unwrap_or_default());
-    let hash = cluster
-        .chain_update(&*composed(trimmed(sku)))
-        .chain_update([0])
-        .chain_update(location)
-        .finalize();
-    hash.first_chunk().copied().map_or(0, u32::from_le_bytes)
-}
 
 /// The units to set for a row of this cluster's export; `None` if it was not edited. With `is_available`, they are the
 /// available ones.

@@ -13,9 +13,9 @@ use state::{Data, Id};
 use super::chunks::{Lined, Plan, PlannedRows};
 use super::receipt::known_as;
 use super::run::Import;
-use crate::http::extract::{Json, Query};
-use crate::http::view;
-use crate::{AdminApi, Problem, changes};
+use context::http::extract::{Json, Query};
+use context::http::view;
+use context::{AdminApi, Problem, changes};
 use schema::changes::{
     ArrivalQuery, ImportQuery, Imported, IncomingGoods, IncomingQuery, ReceiptQuery,
 };

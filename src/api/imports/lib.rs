@@ -7,22 +7,26 @@
 //! | `list` | lists that were typed or scanned |
 //! | `names` | the ledger's SKUs and locations for the names in a file |
 //! | `stock`, `receipt`, `listings`, `skus` | the plan for each kind of file: its checked rows |
-//! | `products`, `details` | the plan for a file of both stock and SKUs; the edited details of its products |
+//! | `products` | the plan for a file of both stock and SKUs |
 //! | `edits`, `outdated` | the edited rows of our own export; rows of other files that recent movements have overtaken |
 //! | `incoming` | purchase orders and transfers that are on their way |
 //! | `links` | the plan for links to listings of a catalogue |
 //! | `stocktakes` | counts that a team collects, and the plan that applies them |
 //! | `chunks` | the commands for a plan |
 //! | `run` | previews a plan, and carries it out |
+//! | `opening` | a channel's quantities as the opening count |
+//! | `feeds` | files of levels that arrive regularly |
+#![forbid(unsafe_code)]
 
 mod chunks;
-pub(crate) mod details;
 pub(crate) mod edits;
+pub mod feeds;
 pub(crate) mod incoming;
 mod links;
 mod list;
 mod listings;
 pub(crate) mod names;
+pub mod opening;
 mod outdated;
 mod products;
 mod receipt;
@@ -30,7 +34,7 @@ pub(crate) mod run;
 mod skus;
 pub(crate) mod spool;
 pub(crate) mod stock;
-pub(crate) mod stocktakes;
+pub mod stocktakes;
 pub(crate) mod upload;
 pub mod workbook;
 
@@ -39,25 +43,23 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use state::allocation::policy::Policy;
 
-use super::{AdminApi, Problem, changes};
-use crate::channels::connect::opening::{by_location, lacks_open_orders, shop_levels};
-use crate::http::extract::{Json, Path, Query};
-use crate::http::route::{Route, routes};
-use crate::http::view;
-use chunks::{Lined, Plan, PlannedLevel, PlannedRows};
+use chunks::{Plan, PlannedRows};
+use context::http::extract::{Json, Path, Query};
+use context::http::route::{Route, routes};
+use context::http::view;
+use context::{AdminApi, Problem, changes};
 use run::Import;
 use schema::catalogue::Links;
 use schema::changes::{
     FileLayout, FileQuery, ImportQuery, Imported, LayoutQuery, LocationQuery, MappingQuery,
     ReceiptDetails, ReceiptQuery, ReceiptSummary, StockImportQuery,
 };
-use schema::connect::ShopLevel;
 use schema::page::{ListPage, Paging};
 use schema::{Named as _, OpenEnum};
 pub use spool::spooled;
 pub use upload::{FILE_BYTES_MAX, WORKBOOK_COMMAND};
 
-pub(crate) const ROUTES: &[Route] = routes! {
+pub const ROUTES: &[Route] = routes! {
     Read: receipt, receipts, incoming::list, list::look_up;
     Stock: layout, stock, receive, incoming::arrived;
     Write: products, skus, kits, link, listings;
@@ -73,7 +75,7 @@ pub(crate) const ROUTES: &[Route] = routes! {
     responses((status = 200, body = Imported),
         (status = 409, description = "A transfer would create units, and nothing was recorded", body = Problem),
         (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
-pub(super) async fn stock(
+async fn stock(
     State(admin): State<AdminApi>,
     Query(query): Query<ImportQuery>,
     Query(file): Query<FileQuery>,
@@ -100,7 +102,7 @@ pub(super) async fn stock(
     responses((status = 200, body = Imported),
         (status = 409, description = "The ledger refuses a row, and nothing was changed", body = Problem),
         (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
-pub(super) async fn products(
+async fn products(
     State(admin): State<AdminApi>,
     Query(query): Query<ImportQuery>,
     Query(file): Query<FileQuery>,
@@ -128,7 +130,7 @@ pub(super) async fn products(
     responses((status = 200, body = Imported),
         (status = 409, description = "The ledger refuses a line, and nothing was recorded", body = Problem),
         (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
-pub(super) async fn receive(
+async fn receive(
     State(admin): State<AdminApi>,
     Query(query): Query<ImportQuery>,
     Query(file): Query<FileQuery>,
@@ -161,7 +163,7 @@ pub(super) async fn receive(
     responses((status = 200, body = Imported),
         (status = 409, description = "The ledger refuses a listing, and nothing was mapped", body = Problem),
         (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
-pub(super) async fn listings(
+async fn listings(
     State(admin): State<AdminApi>,
     Query(query): Query<ImportQuery>,
     Query(file): Query<FileQuery>,
@@ -179,7 +181,7 @@ pub(super) async fn listings(
     params(("channel" = String, Path), ImportQuery), request_body = Links,
     responses((status = 200, body = Imported), (status = 404, body = Problem),
         (status = 409, description = "The ledger refuses a listing", body = Problem), (status = 422, body = Problem)))]
-pub(super) async fn link(
+async fn link(
     State(admin): State<AdminApi>,
     Path(channel): Path<String>,
     Query(query): Query<ImportQuery>,
@@ -198,7 +200,7 @@ pub(super) async fn link(
     responses((status = 200, body = Imported),
         (status = 409, description = "The ledger refuses a row, and nothing was changed", body = Problem),
         (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
-pub(super) async fn skus(
+async fn skus(
     State(admin): State<AdminApi>,
     Query(query): Query<ImportQuery>,
     Query(file): Query<FileQuery>,
@@ -217,7 +219,7 @@ pub(super) async fn skus(
     responses((status = 200, body = Imported),
         (status = 409, description = "The ledger refuses a kit, and nothing was changed", body = Problem),
         (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
-pub(super) async fn kits(
+async fn kits(
     State(admin): State<AdminApi>,
     Query(query): Query<ImportQuery>,
     Query(file): Query<FileQuery>,
@@ -234,7 +236,7 @@ pub(super) async fn kits(
     params(LayoutQuery, FileQuery),
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),
     responses((status = 200, body = FileLayout), (status = 422, description = "It is no table", body = Problem)))]
-pub(super) async fn layout(
+async fn layout(
     State(admin): State<AdminApi>,
     Query(LayoutQuery { kind }): Query<LayoutQuery>,
     Query(file): Query<FileQuery>,
@@ -248,7 +250,7 @@ pub(super) async fn layout(
 /// The references against which files were received in the last 90 days, newest first.
 #[utoipa::path(get, path = "/v1/receipts", operation_id = "list_receipts", tag = "changes", params(Paging),
     responses((status = 200, body = ListPage<ReceiptSummary>)))]
-pub(super) async fn receipts(
+async fn receipts(
     State(admin): State<AdminApi>,
     Query(paging): Query<Paging>,
 ) -> Result<Json<ListPage<ReceiptSummary>>, Problem> {
@@ -266,7 +268,7 @@ pub(super) async fn receipts(
 #[utoipa::path(get, path = "/v1/receipts/{reference}", operation_id = "get_receipt", tag = "changes",
     params(("reference" = String, Path)),
     responses((status = 200, body = ReceiptDetails), (status = 404, body = Problem)))]
-pub(super) async fn receipt(
+async fn receipt(
     State(admin): State<AdminApi>,
     Path(reference): Path<String>,
 ) -> Result<Json<ReceiptDetails>, Problem> {
@@ -276,46 +278,8 @@ pub(super) async fn receipt(
         .ok_or_else(|| Problem::missing(format!("no file was received against {reference:?}")))
 }
 
-/// Takes a channel's quantities as a count, as a change. With `only_new`, counted levels stay.
-pub(super) async fn opening(
-    admin: &AdminApi,
-    headers: &HeaderMap,
-    channel: String,
-    only_new: bool,
-    dry_run: bool,
-) -> Result<Imported, Problem> {
-    let query = ImportQuery {
-        name: Some(format!("opening count of {channel}")),
-        dry_run,
-        ..ImportQuery::default()
-    };
-    let import = Import::without_file(admin, query, changes::token(headers)?).await?;
-    let plan = move |data: &state::Data| {
-        let is_available =
-            !data.channels.get(&channel).is_some_and(|channel| channel.definition.shows_on_hand());
-        // The polls of an ERP take the counts that are missing.
-        let is_requested = |level: &ShopLevel| {
-            level.ledger.map_or(is_available, |ledger| !only_new && ledger != level.shop)
-                || is_available && lacks_open_orders(data, level)
-        };
-        let levels = by_location(data, shop_levels(data, &channel).filter(is_requested).collect());
-        let digest = connectors::key(&serde_json::to_vec(&levels).unwrap_or_default());
-        let row = |(line, ShopLevel { sku, location, shop, .. })| Lined {
-            line,
-            row: PlannedLevel { sku, location, units: shop, at: None },
-        };
-        let (rows, id) =
-            ((1..).zip(levels).map(row).collect(), format!("opening:{}", hex::encode(digest)));
-        Ok(Plan {
-            is_of_state: true,
-            ..Plan::new(PlannedRows::Levels { rows, is_available, id }, digest)
-        })
-    };
-    import.run(plan).await
-}
-
 /// Replaces the policies, as a change.
-pub(super) async fn policies(
+pub async fn policies(
     admin: &AdminApi,
     headers: &HeaderMap,
     policies: Vec<Policy>,

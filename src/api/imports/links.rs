@@ -9,10 +9,9 @@ use state::links::catalogue::{CatalogueEntry, EntrySet, Hindrance, LinkState, Pr
 use state::links::names::NameSource;
 
 use super::chunks::{Lined, Plan, PlannedRows};
-use crate::Problem;
-use crate::channels::catalogue;
-use crate::http::view::nearest;
-use crate::stock::skus;
+use context::Problem;
+use context::http::view::nearest;
+use inventory::stock::skus;
 use schema::catalogue::{Link, Links};
 
 /// A listing and the SKU that it is to have.
@@ -22,13 +21,13 @@ struct Linked {
 }
 
 pub(super) fn plan(state: &State, channel: &str, request: &Links) -> Result<Plan, Problem> {
-    let (data, kind) = (state.data(), catalogue::kind_of(state, channel)?);
+    let (data, kind) = (state.data(), skus::kind_of(state, channel)?);
     let mut links: BTreeMap<String, Linked> = BTreeMap::new();
     for Link { id, sku } in &request.links {
         let link = named(
             state,
             channel,
-            &catalogue::full_id(state, channel, &kind, id),
+            &skus::full_id(state, channel, &kind, id),
             sku,
             request.new_skus,
         )?;

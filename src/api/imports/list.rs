@@ -11,9 +11,9 @@ use state::Data;
 use utoipa::{IntoParams, ToSchema};
 
 use super::upload::Upload;
-use crate::http::extract::{Json, Query};
-use crate::http::view::nearest;
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Query};
+use context::http::view::nearest;
+use context::{AdminApi, Problem};
 use schema::changes::LayoutKind;
 use schema::page::{ListPage, PAGE_MAX};
 

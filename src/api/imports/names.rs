@@ -2,32 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sheets::name::{folded, without_decimals};
+use sheets::name::without_decimals;
 use sheets::{Hint, LineError, Reading};
 use state::Data;
 use state::limits::{LOCATIONS_MAX, NAME_LEN_MAX};
 
-use crate::Problem;
-use crate::http::view::nearest;
+use context::Problem;
+use context::http::view::nearest;
+use inventory::stock::locations::{name_key, spelt_like};
 use schema::changes::{LocationQuery, NewName};
 
 /// Digits of the longest barcode.
 const DIGITS_MAX: usize = 14;
 
-/// A name without letter case and punctuation.
-fn key(name: &str) -> String {
-    folded(name).filter(|letter| letter.is_alphanumeric()).collect()
-}
-
-/// A known location that differs from a name at most by letter case and punctuation.
-pub(crate) fn spelt_like<'a>(existing: &'a BTreeSet<String>, name: &str) -> Option<&'a String> {
-    let own = key(name);
-    existing.iter().find(|candidate| !own.is_empty() && key(candidate) == own)
-}
-
 /// A SKU without all that a spreadsheet or another program may change.
 pub(super) fn loose(sku: &str) -> String {
-    key(without_decimals(sku).unwrap_or(sku)).trim_start_matches('0').into()
+    name_key(without_decimals(sku).unwrap_or(sku)).trim_start_matches('0').into()
 }
 
 /// The SKU that a cell names. Refuses an unknown one that is what a spreadsheet makes of a known one.
@@ -71,7 +61,7 @@ impl Locations {
         reading: &mut Reading,
     ) -> Result<Self, Problem> {
         let default_location = data.default_location().to_string();
-        let existing = crate::stock::locations::known_locations(data);
+        let existing = inventory::stock::locations::known_locations(data);
         let mut locations =
             Self { default_location, existing, named: BTreeMap::new(), new: Vec::new() };
         let wrong = |reason: String| Problem::unprocessable("invalid", reason);
@@ -89,7 +79,7 @@ impl Locations {
             let own = Some(own.trim()).filter(|own| !own.is_empty());
             let own =
                 own.map(|own| locations.of_ledger(own, reading)).transpose().map_err(wrong)?;
-            locations.named.insert(key(name), own.unwrap_or_default());
+            locations.named.insert(name_key(name), own.unwrap_or_default());
             rest = others;
         }
         Ok(locations)
@@ -98,10 +88,10 @@ impl Locations {
     /// Returns a test for the names that stand for a known location, or that a person has given a meaning.
     pub(super) fn matcher(&self) -> impl Fn(&str) -> bool + use<> {
         let mut keys: BTreeSet<String> =
-            self.existing.iter().map(|existing| key(existing)).collect();
+            self.existing.iter().map(|existing| name_key(existing)).collect();
         keys.extend(self.named.keys().cloned());
         keys.remove("");
-        move |name| keys.contains(&key(name))
+        move |name| keys.contains(&name_key(name))
     }
 
     fn find(&self, name: &str, reading: &mut Reading) -> Option<String> {
@@ -145,7 +135,7 @@ impl Locations {
             [] => {}
             [only] if names.len() == 1 && (is_chosen || self.existing.len() == 1) => {
                 reading.assume(format!("the location {only:?} is {:?}", self.default_location));
-                self.named.insert(key(only), self.default_location.clone());
+                self.named.insert(name_key(only), self.default_location.clone());
             }
             _ => {
                 let pairs: Vec<String> = unknown
@@ -166,7 +156,7 @@ impl Locations {
     /// What a person has said of a location, or of one that it lies inside of.
     fn mapped_location(&self, name: &str) -> Option<&String> {
         let mut outer = std::iter::successors(Some(name), |name| Some(name.rsplit_once('/')?.0));
-        outer.find_map(|name| self.named.get(&key(name)))
+        outer.find_map(|name| self.named.get(&name_key(name)))
     }
 
     /// The location of a row; `None` if the row is left out.

@@ -9,8 +9,8 @@ use state::ledger::Movement;
 use state::limits::{DAY_MS, HOUR_MS};
 
 use super::chunks::{Plan, PlannedLevel, PlannedRows, sign_of};
-use crate::http::view::count;
-use crate::wording::counted;
+use context::http::view::count;
+use context::wording::counted;
 use node::replica::history::{History, HistoryError};
 use runtime::clock::{now_ms, rfc3339};
 

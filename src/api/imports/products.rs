@@ -10,8 +10,9 @@ use state::changes::{ChangeHeader, ChangeKind};
 use super::chunks::{Plan, PlannedRows};
 use super::names::Locations;
 use super::upload::Upload;
-use super::{details, skus, stock};
-use crate::Problem;
+use super::{skus, stock};
+use context::Problem;
+use inventory::stock::details;
 use schema::changes::{LocationQuery, StockImportQuery};
 
 pub(super) fn plan(

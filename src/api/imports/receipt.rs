@@ -13,9 +13,9 @@ use super::chunks::{Lined, Plan, PlannedRows};
 use super::incoming::{self, Destinations};
 use super::names::{self, Locations};
 use super::upload::Upload;
-use crate::Problem;
-use crate::http::view::{count, nearest};
-use crate::wording::counted;
+use context::Problem;
+use context::http::view::{count, nearest};
+use context::wording::counted;
 use runtime::clock::rfc3339;
 use schema::changes::{
     LocationQuery, ReceiptDetails, ReceiptLineDetails, ReceiptQuery, ReceiptSummary,

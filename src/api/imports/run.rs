@@ -2,7 +2,6 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::body::{Body, Bytes};
 use futures::future::BoxFuture;
@@ -16,18 +15,17 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::chunks::{Chunk, Chunks, Plan, PlannedRows};
 use super::upload::{Upload, named};
 use super::{outdated, receipt, spool};
-use crate::changes::change_type;
-use crate::changes::preview::Rehearsal;
-use crate::http::view::count;
-use crate::stock::documents::{expected_warning, expecting};
-use crate::{AdminApi, Problem, orders};
+use context::changes::begun;
+use context::http::propose::patiently;
+use context::http::view::count;
+use context::{AdminApi, Problem};
+use inventory::changes::change_type;
+use inventory::changes::preview::{Rehearsal, rehearse};
+use inventory::orders;
+use inventory::stock::documents::{expected_warning, expecting};
 use schema::changes::{CountedLevelOrders, FileQuery, ImportQuery, Imported, Preview};
 use schema::errors::decode_each;
 use schema::page::page_size;
-
-/// How often a step without a response is proposed, and the pause before the next try. A leader may be elected meanwhile.
-const TRIES: u32 = 6;
-const PAUSE: Duration = Duration::from_millis(500);
 
 /// Makes the plan for the data as they are.
 type Planner = Box<dyn FnOnce(&State) -> Result<Plan, Problem> + Send>;
@@ -86,13 +84,6 @@ impl Tally {
     }
 }
 
-pub(crate) fn begun(reply: &Reply) -> Result<u64, Problem> {
-    match reply {
-        Reply::Begun { change } => Ok(*change),
-        other => Err(Problem::internal(format!("unexpected reply {other:?}"))),
-    }
-}
-
 impl Import {
     /// Waits until the node has room for a file.
     pub(crate) async fn new(
@@ -148,7 +139,7 @@ impl Import {
 
     async fn run_boxed(self, plan: Planner) -> Result<Imported, Problem> {
         let admin = self.admin.clone();
-        let rehearsed = admin.rehearse(move |rehearsal| {
+        let rehearsed = rehearse(&admin, move |rehearsal| {
             let plan = plan(rehearsal.state())?;
             let came = if plan.is_of_state { rehearsal.index } else { self.came };
             let import = Self { came, ..self };
@@ -412,17 +403,4 @@ fn received_before(data: &Data, header: &ChangeHeader) -> Option<String> {
              that one, undo change {id}"
         ))
     })
-}
-
-/// Repeats a request while the cluster does not agree. No step of a change counts twice.
-pub(crate) async fn patiently<T, F: Future<Output = Result<T, Problem>>>(
-    request: impl Fn() -> F,
-) -> Result<T, Problem> {
-    for tries in 1..TRIES {
-        match request().await {
-            Err(problem) if problem.is_passing() => tokio::time::sleep(PAUSE * tries).await,
-            outcome => return outcome,
-        }
-    }
-    request().await
 }

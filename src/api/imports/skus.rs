@@ -9,10 +9,11 @@ use state::changes::{ChangeKind, SkuRow};
 use state::limits::KIT_DEPTH_MAX;
 
 use super::chunks::{Lined, Plan, PlannedRows};
+use super::names;
 use super::upload::Upload;
-use super::{details, names};
-use crate::Problem;
-use crate::http::view::nearest;
+use context::Problem;
+use context::http::view::nearest;
+use inventory::stock::details;
 
 /// The rows so far, one for each SKU.
 #[derive(Default)]

@@ -14,8 +14,8 @@ use futures::future::BoxFuture;
 use http_body_util::BodyExt as _;
 use tokio::time::timeout;
 
-use crate::Problem;
-use crate::http::view::count;
+use context::Problem;
+use context::http::view::count;
 
 /// How long a file may stall while it arrives.
 const STALL: Duration = Duration::from_secs(60);

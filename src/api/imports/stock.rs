@@ -19,9 +19,10 @@ use super::chunks::{Lined, Plan, PlannedLevel, PlannedRows};
 use super::edits;
 use super::names::{self, Locations};
 use super::upload::Upload;
-use crate::Problem;
-use crate::http::view::count;
-use crate::stock::movements;
+use context::Problem;
+use context::http::view::count;
+use inventory::stock::details::checksum;
+use inventory::stock::movements;
 use runtime::clock::{now_ms, rfc3339};
 use schema::changes::{LocationQuery, StockImportQuery};
 use schema::movements::MovementInput;
@@ -250,7 +251,7 @@ impl LevelPlan<'_> {
     ) -> Result<Option<i64>, String> {
         let Some(exported) = &row.exported else { return Ok(Some(row.units)) };
         let is_own = self.feed.is_none()
-            && exported.original.checksum == edits::checksum(self.data, &row.sku, &level.location)
+            && exported.original.checksum == checksum(self.data, &row.sku, &level.location)
             && self.data.level(&level.sku, &level.location).is_some();
         if !is_own {
             reading.assume(

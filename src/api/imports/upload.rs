@@ -16,9 +16,9 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use crate::Problem;
-use crate::http::view::count;
-use crate::wording::counted;
+use context::Problem;
+use context::http::view::count;
+use context::wording::counted;
 use runtime::text::grouped;
 use schema::changes::{FieldColumn, FileLayout, FileQuery, LayoutKind};
 

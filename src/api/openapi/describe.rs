@@ -6,9 +6,9 @@ use utoipa::openapi::response::{Response, Responses};
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement, SecurityScheme};
 use utoipa::openapi::{Content, Object, Ref, RefOr, Required, Schema, Type};
 
-use crate::changes::operations::takes_change_key;
-use crate::http::access::token_scope;
 use config::Scope;
+use context::changes::operations::takes_change_key;
+use context::http::access::token_scope;
 use node::queue::changes::{OrderChanged, StockChanged};
 use schema::Named as _;
 

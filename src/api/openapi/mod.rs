@@ -14,8 +14,8 @@ use axum::Extension;
 use axum::http::{HeaderMap, header};
 use axum::response::{Html, IntoResponse, Redirect, Response};
 
-use crate::http::extract::Json;
-use crate::http::route::{Route, routes};
+use context::http::extract::Json;
+use context::http::route::{Route, routes};
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Open: openapi, docs, dashboard;

@@ -5,7 +5,7 @@ use utoipa::openapi::OpenApi;
 
 use super::constraints::{self, FieldName};
 use super::examples;
-use crate::http::request_id;
+use context::http::request_id;
 
 /// The parts that no handler describes: error codes, channel events, and the protocols of adapters and checkouts.
 const ADDITIONS: &str = include_str!("additions.json");

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use utoipa_axum::router::OpenApiRouter;
 
-use crate::{AdminApi, openapi, routes};
+use crate::{openapi, routes};
+use context::AdminApi;
 
 fn description() -> Value {
     let mut all = OpenApiRouter::<AdminApi>::with_openapi(openapi::describe::base());

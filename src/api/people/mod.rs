@@ -10,16 +10,17 @@ use axum::Extension;
 use axum::extract::State;
 use state::Key;
 use state::command::ApiRequest;
-use state::limits::{PEOPLE_MAX, PERSON_INVITATION_MS};
+use state::limits::PERSON_INVITATION_MS;
 use state::people::{CredentialId, PeopleRejection, PeopleRequest, Person, PersonRole, login};
 
 use crate::access::invitations;
-use crate::http::extract::{Json, Path};
-use crate::http::route::{Route, routes};
-use crate::http::{access, view};
-use crate::imports::run::patiently;
-use crate::{AdminApi, Problem, random_id};
 use connectors::key;
+use context::access::sessions::role_of;
+use context::http::extract::{Json, Path};
+use context::http::propose::patiently;
+use context::http::route::{Route, routes};
+use context::http::{access, view};
+use context::{AdminApi, Problem, random_id};
 use node::escrow::Requester;
 use runtime::clock::{now_ms, rfc3339};
 use runtime::text::url_encoded;
@@ -37,32 +38,6 @@ pub(crate) const ROUTES: &[Route] = routes! {
 /// Most characters of a name.
 const NAME_CHARS_MAX: usize = 60;
 
-impl From<PeopleRejection> for Problem {
-    fn from(reason: PeopleRejection) -> Self {
-        let (code, detail) = match reason {
-            PeopleRejection::Unknown => return Self::missing("nobody has that name".into()),
-            PeopleRejection::WrongLogin => return Self::wrong_login(),
-            PeopleRejection::WrongCode => {
-                return Self::code_required("this code is wrong, or was already used");
-            }
-            PeopleRejection::NameTaken => {
-                ("name_taken", "a person or a token has that name already".into())
-            }
-            PeopleRejection::TooMany => {
-                ("too_many_people", format!("at most {PEOPLE_MAX} people can sign in"))
-            }
-            PeopleRejection::LastOwner => {
-                ("last_owner", "this is the last owner: another owner must join first".into())
-            }
-            PeopleRejection::InvitationEnded => (
-                "invitation_ended",
-                "this link was used or has expired: ask an owner for a new one".into(),
-            ),
-        };
-        Self::conflict(code, detail)
-    }
-}
-
 fn stored_role(role: &OpenEnum<UserRole>) -> Result<PersonRole, Problem> {
     match role.known() {
         Some(UserRole::Owner) => Ok(PersonRole::Owner),
@@ -70,15 +45,6 @@ fn stored_role(role: &OpenEnum<UserRole>) -> Result<PersonRole, Problem> {
         Some(UserRole::Warehouse) => Ok(PersonRole::Warehouse),
         Some(UserRole::Viewer) => Ok(PersonRole::Viewer),
         None => Err(Problem::unprocessable("invalid", "role: owner, manager, warehouse or viewer")),
-    }
-}
-
-const fn role_of(person: &Person) -> UserRole {
-    match person.role {
-        PersonRole::Owner => UserRole::Owner,
-        PersonRole::Manager => UserRole::Manager,
-        PersonRole::Warehouse => UserRole::Warehouse,
-        PersonRole::Viewer => UserRole::Viewer,
     }
 }
 
@@ -171,7 +137,7 @@ async fn invite(
     Json(NewUser { name, role }): Json<NewUser>,
 ) -> Result<Json<UserInvitation>, Problem> {
     check_name(&admin, &name)?;
-    crate::changes::history::rename("Invited", &format!("{name} as {role}"));
+    context::changes::history::rename("Invited", &format!("{name} as {role}"));
     let (invitation, hash) = invitation(&admin, Some(&name))?;
     commit(&admin, Some(&asker), PeopleRequest::Invite(name, stored_role(&role)?, hash)).await?;
     invitations::bind(&admin, &asker.name, CredentialId::Invitation(hash)).await?;
@@ -204,7 +170,7 @@ async fn put(
     Path(name): Path<String>,
     Json(UserEdit { role }): Json<UserEdit>,
 ) -> Result<Json<Confirmation>, Problem> {
-    crate::changes::history::rename("Changed the role of", &format!("{name} to {role}"));
+    context::changes::history::rename("Changed the role of", &format!("{name} to {role}"));
     commit(&admin, Some(&asker), PeopleRequest::SetRole(name, stored_role(&role)?)).await?;
     Ok(view::DONE)
 }

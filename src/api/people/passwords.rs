@@ -10,7 +10,7 @@ use passwords::analyzer::is_common_password;
 use state::links::names::composed;
 use state::people::login;
 
-use crate::Problem;
+use context::Problem;
 use schema::access::PASSWORD_LEN_MIN;
 
 const PASSWORD_LEN_MAX: usize = 256;

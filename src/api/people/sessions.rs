@@ -6,54 +6,23 @@ use axum::Extension;
 use axum::extract::{DefaultBodyLimit, FromRequest as _, Request, State};
 use axum::http::HeaderMap;
 use state::limits::PERSON_SESSION_MS;
-use state::people::{OneTimeCode, PeopleRequest, Person, PersonRole, Proof, SignIn};
+use state::people::{OneTimeCode, PeopleRequest, Person, Proof, SignIn};
 
-use super::{check_name, commit, role_of, totp};
-use crate::http::extract::Json;
-use crate::http::{access, view};
-use crate::{AdminApi, Problem, random_id};
+use super::passwords::Passwords;
+use super::throttle::Throttle;
+use super::{check_name, commit, totp};
 use connectors::key;
+use context::access::sessions::PREFIX;
+use context::http::extract::Json;
+use context::http::{access, view};
+use context::{AdminApi, Problem, random_id};
 use runtime::clock::{now_ms, rfc3339};
 use runtime::http::Caller;
-use schema::access::{NewSession, SessionRequest, TokenDetails, TokenScope};
+use schema::access::{NewSession, SessionRequest, TokenDetails};
 use schema::cluster::Confirmation;
 
-/// The beginning of each session's token.
-pub(crate) const PREFIX: &str = "session-";
 /// Most bytes of a sign-in, which anybody may send.
 const SIGN_IN_BYTES_MAX: usize = 8 << 10;
-
-/// The person whose session has this token.
-pub(crate) async fn person(
-    admin: &AdminApi,
-    token: &str,
-    is_change: bool,
-) -> Result<Option<TokenDetails>, Problem> {
-    use TokenScope::{Admin, Read, Stock, Write};
-    if !token.starts_with(PREFIX) {
-        return Ok(None);
-    }
-    let find = || {
-        let replica = admin.read();
-        let person = replica.outline().people.of_session(&key(token.as_bytes()), now_ms())?;
-        let scopes: &[TokenScope] = match person.role {
-            PersonRole::Owner => &[Read, Write, Admin],
-            PersonRole::Manager => &[Read, Write],
-            PersonRole::Warehouse => &[Read, Stock],
-            PersonRole::Viewer => &[Read],
-        };
-        let scopes = scopes.iter().copied().map(Into::into).collect();
-        Some(TokenDetails { name: person.name.clone(), scopes, role: Some(role_of(person).into()) })
-    };
-    if let Some(person) = find()
-        && !is_change
-    {
-        return Ok(Some(person));
-    }
-    // Another node may just have begun or revoked the session.
-    admin.barrier().await?;
-    Ok(find())
-}
 
 /// Signs a person in, and may set their password.
 #[utoipa::path(post, path = "/v1/session", operation_id = "sign_in", tag = "people", security(()),
@@ -91,7 +60,7 @@ pub(super) async fn begin(
     }
     let (proof, code) = proven?;
     let new_password = match &requested.new_password {
-        Some(password) => Some(admin.turns.passwords.hash(&requested.name, password).await?),
+        Some(password) => Some(admin.local::<Passwords>().hash(&requested.name, password).await?),
         None => None,
     };
     let token = format!("{PREFIX}{}", random_id()?);
@@ -104,7 +73,7 @@ pub(super) async fn begin(
     };
     commit(&admin, None, PeopleRequest::SignIn(sign_in)).await?;
     if requested.new_password.is_some() {
-        crate::changes::history::note_password(&admin, &requested.name).await;
+        context::changes::history::note_password(&admin, &requested.name).await;
     }
     let by_recovery_code = matches!(code, Some(OneTimeCode::Recovery(_)));
     tracing::info!(person = requested.name, %from, by_recovery_code, "a person signed in");
@@ -118,13 +87,13 @@ pub(super) async fn check_password(
     password: &str,
     from: SocketAddr,
 ) -> Result<Option<Proof>, Problem> {
-    let attempt = admin.turns.sign_ins.password(name, from.ip(), now_ms())?;
+    let attempt = admin.local::<Throttle>().password(name, from.ip(), now_ms())?;
     let hash =
         admin.read().state().data().people.named(name).and_then(|person| person.password.clone());
-    if !admin.turns.passwords.matches(password, hash.as_deref()).await? {
+    if !admin.local::<Passwords>().matches(password, hash.as_deref()).await? {
         return Ok(None);
     }
-    admin.turns.sign_ins.forgive(attempt);
+    admin.local::<Throttle>().forgive(attempt);
     Ok(hash.map(Proof::Password))
 }
 

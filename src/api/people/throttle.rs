@@ -11,8 +11,8 @@ use state::limits::{DAY_MS, HOUR_MS, MINUTE_MS};
 use state::people::login;
 use state::{Key, Millis};
 
-use crate::Problem;
 use connectors::key;
+use context::Problem;
 
 /// Beyond this number of counters, the lowest are dropped.
 const COUNTERS_MAX: usize = 20_000;

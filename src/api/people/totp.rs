@@ -9,11 +9,12 @@ use otpauth::TOTP;
 use state::Millis;
 use state::people::{OneTimeCode, PeopleRejection, PeopleRequest, SecondFactor};
 
+use super::throttle::Throttle;
 use super::{check_is_other, commit, sessions};
-use crate::http::extract::{Json, Path};
-use crate::http::{access, view};
-use crate::{AdminApi, Problem, random_id};
 use connectors::key;
+use context::http::extract::{Json, Path};
+use context::http::{access, view};
+use context::{AdminApi, Problem, random_id};
 use runtime::clock::now_ms;
 use runtime::http::Caller;
 use runtime::text::url_encoded;
@@ -53,9 +54,9 @@ pub(super) fn verify(
         let secret = admin.vault.open_totp(name, &factor.secret).ok_or_else(|| {
             Problem::code_required("this server lacks the key for your app: use a recovery code")
         })?;
-        let attempt = admin.turns.sign_ins.code(name, now_ms())?;
+        let attempt = admin.local::<Throttle>().code(name, now_ms())?;
         let step = step_of(&secret, &sent, now_ms()).ok_or(PeopleRejection::WrongCode)?;
-        admin.turns.sign_ins.forgive(attempt);
+        admin.local::<Throttle>().forgive(attempt);
         OneTimeCode::App(step)
     } else {
         OneTimeCode::Recovery(key(sent.as_bytes()))

@@ -6,7 +6,7 @@ use state::command::reply::StoredContent;
 use state::machine::data::DeadLetter;
 use state::queue::Message;
 
-use crate::Problem;
+use context::Problem;
 use node::queue::notice::body_of;
 use node::replica::history::Bodies;
 use schema::queue::MessageFilters;

@@ -10,10 +10,11 @@ use state::queue::{self, MessageId};
 
 use super::bodies;
 use super::messages::{GROUP, unknown};
-use crate::http::extract::{Json, Path, Query, RequestBody};
-use crate::http::propose;
-use crate::orders::deliveries;
-use crate::{AdminApi, Problem};
+use super::topics::{submit_counted, submit_counted_once};
+use crate::queue::deliveries;
+use context::http::extract::{Json, Path, Query, RequestBody};
+use context::http::propose;
+use context::{AdminApi, Problem};
 use node::queue::client::{message_id, parse_message_id};
 use node::replica::history::History;
 use runtime::clock::{now_ms, rfc3339};
@@ -233,53 +234,51 @@ pub(crate) async fn redrive(
         let ids: Option<Vec<_>> = ids.iter().map(|id| parse_message_id(id)).collect();
         let messages = ids.filter(|ids| ids.len() <= REQUEST_MESSAGES_MAX).ok_or_else(wrong)?;
         let what = QueueRequestKind::Redrive { group, messages };
-        let messages = admin.count_once(&topic, idempotency, what).await?;
+        let messages = submit_counted_once(&admin, &topic, idempotency, what).await?;
         return Ok(Json(Concerned { messages }));
     }
-    let messages = admin.redrive(&topic, &group, &request, idempotency).await?;
+    let messages = redrive_group(&admin, &topic, &group, &request, idempotency).await?;
     Ok(Json(Concerned { messages }))
 }
 
-impl AdminApi {
-    /// Redrives all dead letters that match a filter, page by page.
-    async fn redrive(
-        &self,
-        topic: &str,
-        group: &str,
-        request: &Redrive,
-        idempotency: Option<(Key, Key)>,
-    ) -> Result<u64, Problem> {
-        let mut chunks = self.chunks(topic, idempotency).await?;
-        let mut after = (!chunks.ended).then_some(0);
-        while let Some(from) = after {
-            let page = self.dead(topic, request, from).await?;
-            let next = page.next.and_then(|next| parse_message_id(&next));
-            after = next.map(|next| next.0.saturating_add(1));
-            let messages = page.items;
-            if !messages.is_empty() {
-                let what = QueueRequestKind::Redrive { group: group.into(), messages };
-                chunks.count += self.count_once(topic, chunks.take(), what).await?;
-            }
+/// Redrives all dead letters that match a filter, page by page.
+async fn redrive_group(
+    admin: &AdminApi,
+    topic: &str,
+    group: &str,
+    request: &Redrive,
+    idempotency: Option<(Key, Key)>,
+) -> Result<u64, Problem> {
+    let mut chunks = admin.chunks(topic, idempotency).await?;
+    let mut after = (!chunks.ended).then_some(0);
+    while let Some(from) = after {
+        let page = dead_letters_of(admin, topic, request, from).await?;
+        let next = page.next.and_then(|next| parse_message_id(&next));
+        after = next.map(|next| next.0.saturating_add(1));
+        let messages = page.items;
+        if !messages.is_empty() {
+            let what = QueueRequestKind::Redrive { group: group.into(), messages };
+            chunks.count += submit_counted_once(admin, topic, chunks.take(), what).await?;
         }
-        self.end(chunks).await
     }
+    admin.end(chunks).await
+}
 
-    /// The requested dead letters, from a number on.
-    async fn dead(
-        &self,
-        topic: &str,
-        request: &Redrive,
-        from: u64,
-    ) -> Result<ListPage<MessageId>, Problem> {
-        let (topic, which, filter) =
-            (topic.to_string(), request.which.clone(), request.filter.clone());
-        self.read_state(move |frozen, history| {
+/// The requested dead letters, from a number on.
+async fn dead_letters_of(
+    admin: &AdminApi,
+    topic: &str,
+    request: &Redrive,
+    from: u64,
+) -> Result<ListPage<MessageId>, Problem> {
+    let (topic, which, filter) = (topic.to_string(), request.which.clone(), request.filter.clone());
+    admin
+        .read_state(move |frozen, history| {
             let topic = frozen.data.queue.topic(&topic).ok_or_else(|| unknown(&topic))?;
             let page = (from, REQUEST_MESSAGES_MAX);
             found(history, topic, (&which, &filter), page, |found| (found.id, 0))
         })
         .await
-    }
 }
 
 /// Deletes a dead letter. It is not tried again.
@@ -297,7 +296,8 @@ pub(crate) async fn forget(
     } else {
         let message = parse_message_id(&id).ok_or_else(missing)?;
         let group = which.group.unwrap_or_else(|| GROUP.into());
-        admin.count(&topic, QueueRequestKind::Forget { group, messages: vec![message] }).await?
+        submit_counted(&admin, &topic, QueueRequestKind::Forget { group, messages: vec![message] })
+            .await?
     };
     match forgotten {
         0 => Err(missing()),
@@ -315,7 +315,7 @@ pub(crate) async fn remove(
 ) -> Result<Json<Concerned>, Problem> {
     let missing = || Problem::missing(format!("there is no message {id:?}"));
     let message = parse_message_id(&id).ok_or_else(missing)?;
-    match admin.count(&topic, QueueRequestKind::Remove(vec![message])).await? {
+    match submit_counted(&admin, &topic, QueueRequestKind::Remove(vec![message])).await? {
         0 => Err(missing()),
         messages => Ok(Json(Concerned { messages })),
     }

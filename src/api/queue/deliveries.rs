@@ -1,32 +1,26 @@
-//! Results of deliveries: orders as the ledger knows them, and dead letters.
+//! The dead letters of the topic `deliveries`: webhooks that could not be applied.
 
-use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use axum::extract::State;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use state::Key;
-use state::allocation::sums::is_sum;
 use state::command::reply::{RequestOutcome, StoredContent};
 use state::command::{ApiRequest, Letter};
 use state::machine::data::DeadLetter;
-use state::order::{OrderId, Removal};
 use state::queue::request::QueueResponse;
 
-use crate::http::extract::{Json, Path};
-use crate::http::propose;
-use crate::http::view;
 use crate::queue::bodies;
 use crate::queue::dead_letters::{self, PAGE_BYTES_MAX};
-use crate::{AdminApi, Problem};
 use connectors::reparse;
+use context::http::extract::Json;
+use context::http::{propose, view};
+use context::{AdminApi, Problem};
 use node::escrow::Requester;
 use node::replica::Frozen;
 use node::replica::history::{Bodies, History};
 use runtime::clock::rfc3339;
-use schema::orders::{OrderDetails, OrderLineDetails};
 use schema::page::{ListPage, Paging};
 use schema::queue::{
     DELIVERIES_TOPIC, DeadDelivery, DeadLetterFilters, DeadLetterOrder, MessageFilters, Redrive,
@@ -34,62 +28,6 @@ use schema::queue::{
 
 /// Dead letters applied again by one command. An order has up to a thousand lines.
 const LETTERS: usize = 50;
-
-/// An order as the ledger knows it, line by line.
-#[utoipa::path(get, path = "/v1/orders/{channel}/{order}", operation_id = "get_order",
-    tag = "deliveries",     params(("channel" = String, Path), ("order" = String, Path)),
-    responses((status = 200, body = OrderDetails), (status = 404, body = Problem)))]
-pub(crate) async fn order(
-    State(admin): State<AdminApi>,
-    Path((channel, order)): Path<(String, String)>,
-) -> Result<Json<OrderDetails>, Problem> {
-    let replica = admin.read();
-    let order_id = OrderId::new(channel.as_str(), order.as_str());
-    let stored_order = replica.state().data().orders.get(&order_id).ok_or_else(|| {
-        Problem::missing(format!("nothing was heard of an order {order:?} of {channel:?}"))
-    })?;
-    let (stored_order, data) = (stored_order.get(), replica.state().data());
-    let lines = stored_order.lines.iter().map(|(id, line)| {
-        let implied = line.decided(stored_order.complete_version);
-        let not_restocked = line.removals.values().filter(|(kind, _)| *kind == Removal::NoRestock);
-        let sku =
-            line.sku.as_deref().map(|sku| data.names.renames.since(sku, stored_order.renamed));
-        let units =
-            stored_order.places.get(id).cloned().unwrap_or_default().by_location(line).into_iter();
-        let locations: BTreeMap<_, _> = units
-            .map(|(at, line_units)| (at, line_units.sold()))
-            .filter(|(_, units)| *units > 0)
-            .collect();
-        let location = if is_sum(&line.location) {
-            let max = locations.iter().max_by_key(|(_, units)| **units).map(|(at, _)| at);
-            let first = || data.channels.get(&channel)?.sources_of_site(&line.location).first();
-            max.or_else(first).cloned().unwrap_or_default()
-        } else {
-            line.location.clone()
-        };
-        let listed_name = || {
-            replica.state().entry_named(&channel, line.listing.as_deref()?)?.item.description.name
-        };
-        let name = sku.map_or_else(listed_name, |sku| data.description(sku).name);
-        let line = OrderLineDetails {
-            sku: sku.map(Into::into),
-            name,
-            location,
-            locations,
-            listing: line.listing.clone(),
-            ordered: implied.sold,
-            cancelled: implied.cancelled,
-            fulfilled: implied.fulfilled,
-            returned: implied.returned,
-            not_restocked: not_restocked.map(|(_, quantity)| quantity).sum(),
-            written_off: line.written_off(stored_order.complete_version),
-            committed: line.moved.net().0,
-        };
-        (id.clone(), line)
-    });
-    let touched = rfc3339(stored_order.touched);
-    Ok(Json(OrderDetails { lines: lines.collect(), touched, channel, id: order }))
-}
 
 /// Deliveries that could not be applied, with their bodies.
 pub(crate) async fn dead(

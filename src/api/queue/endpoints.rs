@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use state::queue::request::QueueRequestKind;
 
-use crate::AdminApi;
+use super::topics::submit_counted;
 use config::stored::SettingValues;
+use context::AdminApi;
 
 /// The time for another node's last lease to commit. A later lease would create the group again.
 const LAST_LEASE_WAIT: Duration = Duration::from_secs(1);
@@ -49,7 +50,8 @@ impl EndpointGroup {
         }
         tokio::time::sleep(LAST_LEASE_WAIT).await;
         let Self { topic, group } = self;
-        if let Err(problem) = admin.count(&topic, QueueRequestKind::Disband(group.clone())).await
+        if let Err(problem) =
+            submit_counted(admin, &topic, QueueRequestKind::Disband(group.clone())).await
             && problem.is_passing()
         {
             tracing::warn!(topic, group, "the group of a removed endpoint may remain: delete it");

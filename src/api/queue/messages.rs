@@ -17,11 +17,11 @@ use state::queue::request::{
 };
 use utoipa::ToSchema;
 
-use crate::http::extract::{Json, Path, RequestBody};
-use crate::http::propose;
-use crate::{AdminApi, Problem};
 use connectors::key;
-use node::queue::client::{NoQueueResponse, lease_id, message_id, parse_lease_id};
+use context::http::extract::{Json, Path, RequestBody};
+use context::http::propose;
+use context::{AdminApi, Problem};
+use node::queue::client::{lease_id, message_id, parse_lease_id};
 use runtime::clock::{now_ms, parse_rfc3339, rfc3339};
 use runtime::http::Caller;
 use schema::OpenEnum;
@@ -101,7 +101,7 @@ pub(crate) async fn publish(
     });
     let what = QueueRequestKind::Publish(checked.collect::<Result<_, _>>()?);
     let (index, response) =
-        admin.send_topic_request(&topic, propose::idempotency(&headers, &body.0)?, what).await?;
+        send_topic_request(&admin, &topic, propose::idempotency(&headers, &body.0)?, what).await?;
     let QueueResponse::Published(published) = response else { return Err(unexpected(&response)) };
     let results = published.into_iter().map(|published| match published {
         Published::New(id) => {
@@ -241,21 +241,22 @@ pub(crate) async fn lease(
     tracing::debug!(topic, group, consumer = request.consumer, "a worker asks");
     let until = Instant::now() + Duration::from_millis(wait_ms);
     let mut applied = admin.applied.clone();
-    if admin.is_ready(&topic, &group) != Some(true) {
+    if is_ready(&admin, &topic, &group) != Some(true) {
         // A message that was published at any node before this request must be found.
         admin.barrier().await?;
     }
     // A repeated request may have an answer already, whatever the topic holds now.
     let mut again = idempotency.is_some();
     loop {
-        let ready = admin.is_ready(&topic, &group).ok_or_else(|| unknown(&topic))?;
+        let ready = is_ready(&admin, &topic, &group).ok_or_else(|| unknown(&topic))?;
         if ready || std::mem::take(&mut again) {
             let what = QueueRequestKind::Lease { group: group.clone(), max, lease_ms };
-            let (_, response) = admin.send_topic_request(&topic, idempotency, what).await?;
+            let (_, response) = send_topic_request(&admin, &topic, idempotency, what).await?;
             let QueueResponse::Leased(leased) = response else { return Err(unexpected(&response)) };
             // A repeated request whose messages are gone must not wait for new ones.
-            if !leased.is_empty() || idempotency.is_some_and(|(key, _)| admin.has_responded(&key)) {
-                return admin.leased(&topic, leased).await.map(Json);
+            if !leased.is_empty() || idempotency.is_some_and(|(key, _)| has_responded(&admin, &key))
+            {
+                return leased_messages(&admin, &topic, leased).await.map(Json);
             }
         }
         let left = until.saturating_duration_since(Instant::now());
@@ -325,14 +326,14 @@ pub(crate) async fn ack(
     body: RequestBody,
 ) -> Result<Json<Results>, Problem> {
     let Leases { leases } = body.json()?;
-    admin
-        .with_leases(
-            &topic,
-            propose::idempotency(&headers, &body.0)?,
-            leases,
-            QueueRequestKind::Ack,
-        )
-        .await
+    with_leases(
+        &admin,
+        &topic,
+        propose::idempotency(&headers, &body.0)?,
+        leases,
+        QueueRequestKind::Ack,
+    )
+    .await
 }
 
 /// Marks messages as failed. They are retried, or become dead letters after the topic's number of attempts.
@@ -352,7 +353,7 @@ pub(crate) async fn nack(
     let delay_ms = delay_s.map(|seconds| millis("delay_s", seconds)).transpose()?;
     let idempotency = propose::idempotency(&headers, &body.0)?;
     let what = |leases| QueueRequestKind::Nack { leases, delay_ms, reason };
-    admin.with_leases(&topic, idempotency, leases, what).await
+    with_leases(&admin, &topic, idempotency, leases, what).await
 }
 
 /// Extends leases, for messages that take longer.
@@ -372,108 +373,110 @@ pub(crate) async fn extend(
     let lease_ms = millis("lease_s", lease_s)?;
     let idempotency = propose::idempotency(&headers, &body.0)?;
     let what = |leases| QueueRequestKind::Extend { leases, lease_ms };
-    admin.with_leases(&topic, idempotency, leases, what).await
+    with_leases(&admin, &topic, idempotency, leases, what).await
 }
 
-impl AdminApi {
-    /// Sends a request to a topic. Returns once this node has applied it, so that the next request here sees its
-    /// effect.
-    pub(crate) async fn send_topic_request(
-        &self,
-        topic: &str,
-        idempotency: Option<(Key, Key)>,
-        what: QueueRequestKind,
-    ) -> Result<(u64, QueueResponse), Problem> {
-        let idempotency = idempotency.map(|once| propose::of_topic(once, topic, what.verb()));
-        let request = QueueRequest { idempotency, topic: topic.into(), what };
-        let (index, response) = self.topics.send_request(request).await?;
-        self.caught_up(index).await?;
-        match response {
-            QueueResponse::Refused(QueueRejection::UnknownTopic) => Err(unknown(topic)),
-            QueueResponse::Refused(refused) => Err(refused.into()),
-            response => Ok((index, response)),
-        }
+/// Sends a request to a topic. Returns once this node has applied it, so that the next request here sees its
+/// effect.
+pub(crate) async fn send_topic_request(
+    admin: &AdminApi,
+    topic: &str,
+    idempotency: Option<(Key, Key)>,
+    what: QueueRequestKind,
+) -> Result<(u64, QueueResponse), Problem> {
+    let idempotency = idempotency.map(|once| propose::of_topic(once, topic, what.verb()));
+    let request = QueueRequest { idempotency, topic: topic.into(), what };
+    let (index, response) = admin.topics.send_request(request).await?;
+    admin.caught_up(index).await?;
+    match response {
+        QueueResponse::Refused(QueueRejection::UnknownTopic) => Err(unknown(topic)),
+        QueueResponse::Refused(refused) => Err(refused.into()),
+        response => Ok((index, response)),
     }
+}
 
-    /// Returns true if a group could lease a message; `None` if there is no such topic.
-    fn is_ready(&self, topic: &str, group: &str) -> Option<bool> {
-        let replica = self.read();
-        let topic = replica.state().data().queue.topic(topic)?;
-        Some(replica.state().queue().is_ready(topic, group, now_ms()))
-    }
+/// Returns true if a group could lease a message; `None` if there is no such topic.
+fn is_ready(admin: &AdminApi, topic: &str, group: &str) -> Option<bool> {
+    let replica = admin.read();
+    let topic = replica.state().data().queue.topic(topic)?;
+    Some(replica.state().queue().is_ready(topic, group, now_ms()))
+}
 
-    /// Returns true if the response to this key is stored.
-    fn has_responded(&self, key: &Key) -> bool {
-        self.read().state().data().responses.get(key).is_some()
-    }
+/// Returns true if the response to this key is stored.
+fn has_responded(admin: &AdminApi, key: &Key) -> bool {
+    admin.read().state().data().responses.get(key).is_some()
+}
 
-    /// Leased messages with their bodies. A message whose body is gone or unreadable is left out, and its lease
-    /// expires.
-    async fn leased(&self, topic: &str, leased: Vec<Leased>) -> Result<LeasedMessages, Problem> {
-        let (history, number) = {
-            let replica = self.read();
-            (replica.history(), replica.state().data().queue.topic(topic).map(|topic| topic.number))
-        };
-        let number = number.ok_or_else(|| unknown(topic))?;
-        let (mut bodies, is_single) = (history.bodies(), leased.len() <= 1);
-        let read = move || {
-            let messages = leased.into_iter().filter_map(|leased| {
-                let (key, body) = super::bodies::read_text(&mut bodies, &leased.message)?;
-                Some(LeasedMessage {
-                    lease: lease_id(number, &leased.lease),
-                    id: message_id(leased.lease.message),
-                    body,
-                    key,
-                    attempts: leased.attempts,
-                    enqueued_at: rfc3339(leased.message.time),
-                    leased_until: rfc3339(leased.until),
-                })
-            });
-            LeasedMessages { messages: messages.collect() }
-        };
-        // One record is read sooner than another thread is woken.
-        if is_single {
-            return Ok(read());
-        }
-        let done = runtime::task::blocking(read).await;
-        done.map_err(|error| Problem::internal(error.to_string()))
-    }
-
-    /// Sends a request about leases. A lease that does not belong to this topic counts as expired.
-    async fn with_leases(
-        &self,
-        topic: &str,
-        idempotency: Option<(Key, Key)>,
-        leases: Vec<String>,
-        what: impl FnOnce(Vec<LeaseId>) -> QueueRequestKind,
-    ) -> Result<Json<Results>, Problem> {
-        let max = usize::try_from(LEASE_MESSAGES_MAX).unwrap_or(usize::MAX);
-        if leases.is_empty() || leases.len() > max {
-            return Err(Problem::invalid_field("leases", format!("1 to {max}")));
-        }
-        let number = match self.read().state().data().queue.topic(topic) {
-            Some(topic) => topic.number,
-            None => return Err(unknown(topic)),
-        };
-        let parsed: Vec<Option<LeaseId>> =
-            leases.iter().map(|lease| parse_lease_id(number, lease)).collect();
-        let ids: Vec<LeaseId> = parsed.iter().flatten().copied().collect();
-        let mut done = Vec::new();
-        if !ids.is_empty() {
-            let (_, response) = self.send_topic_request(topic, idempotency, what(ids)).await?;
-            let QueueResponse::Done(finished) = response else { return Err(unexpected(&response)) };
-            done = finished;
-        }
-        let mut done = done.into_iter();
-        let results = leases.into_iter().zip(parsed).map(|(lease, parsed)| {
-            let done = parsed.is_some() && done.next() == Some(true);
-            LeaseResult {
-                lease,
-                outcome: if done { LeaseOutcome::Done } else { LeaseOutcome::Gone }.into(),
-            }
+/// Leased messages with their bodies. A message whose body is gone or unreadable is left out, and its lease
+/// expires.
+async fn leased_messages(
+    admin: &AdminApi,
+    topic: &str,
+    leased: Vec<Leased>,
+) -> Result<LeasedMessages, Problem> {
+    let (history, number) = {
+        let replica = admin.read();
+        (replica.history(), replica.state().data().queue.topic(topic).map(|topic| topic.number))
+    };
+    let number = number.ok_or_else(|| unknown(topic))?;
+    let (mut bodies, is_single) = (history.bodies(), leased.len() <= 1);
+    let read = move || {
+        let messages = leased.into_iter().filter_map(|leased| {
+            let (key, body) = super::bodies::read_text(&mut bodies, &leased.message)?;
+            Some(LeasedMessage {
+                lease: lease_id(number, &leased.lease),
+                id: message_id(leased.lease.message),
+                body,
+                key,
+                attempts: leased.attempts,
+                enqueued_at: rfc3339(leased.message.time),
+                leased_until: rfc3339(leased.until),
+            })
         });
-        Ok(Json(Results { results: results.collect() }))
+        LeasedMessages { messages: messages.collect() }
+    };
+    // One record is read sooner than another thread is woken.
+    if is_single {
+        return Ok(read());
     }
+    let done = runtime::task::blocking(read).await;
+    done.map_err(|error| Problem::internal(error.to_string()))
+}
+
+/// Sends a request about leases. A lease that does not belong to this topic counts as expired.
+async fn with_leases(
+    admin: &AdminApi,
+    topic: &str,
+    idempotency: Option<(Key, Key)>,
+    leases: Vec<String>,
+    what: impl FnOnce(Vec<LeaseId>) -> QueueRequestKind,
+) -> Result<Json<Results>, Problem> {
+    let max = usize::try_from(LEASE_MESSAGES_MAX).unwrap_or(usize::MAX);
+    if leases.is_empty() || leases.len() > max {
+        return Err(Problem::invalid_field("leases", format!("1 to {max}")));
+    }
+    let number = match admin.read().state().data().queue.topic(topic) {
+        Some(topic) => topic.number,
+        None => return Err(unknown(topic)),
+    };
+    let parsed: Vec<Option<LeaseId>> =
+        leases.iter().map(|lease| parse_lease_id(number, lease)).collect();
+    let ids: Vec<LeaseId> = parsed.iter().flatten().copied().collect();
+    let mut done = Vec::new();
+    if !ids.is_empty() {
+        let (_, response) = send_topic_request(admin, topic, idempotency, what(ids)).await?;
+        let QueueResponse::Done(finished) = response else { return Err(unexpected(&response)) };
+        done = finished;
+    }
+    let mut done = done.into_iter();
+    let results = leases.into_iter().zip(parsed).map(|(lease, parsed)| {
+        let done = parsed.is_some() && done.next() == Some(true);
+        LeaseResult {
+            lease,
+            outcome: if done { LeaseOutcome::Done } else { LeaseOutcome::Gone }.into(),
+        }
+    });
+    Ok(Json(Results { results: results.collect() }))
 }
 
 pub(crate) fn unknown(topic: &str) -> Problem {
@@ -482,40 +485,4 @@ pub(crate) fn unknown(topic: &str) -> Problem {
 
 pub(crate) fn unexpected(response: &QueueResponse) -> Problem {
     Problem::internal(format!("unexpected answer {response:?}"))
-}
-
-impl From<NoQueueResponse> for Problem {
-    fn from(unanswered: NoQueueResponse) -> Self {
-        match unanswered {
-            NoQueueResponse::Proposal(error) => (*error).clone().into(),
-            NoQueueResponse::Stopping => Self::unavailable("this node is stopping".into()),
-            NoQueueResponse::Unexpected(_) => Self::internal(unanswered.to_string()),
-        }
-    }
-}
-
-impl From<QueueRejection> for Problem {
-    fn from(refused: QueueRejection) -> Self {
-        match refused {
-            QueueRejection::UnknownTopic => Self::missing("there is no such topic".into()),
-            QueueRejection::UnknownGroup(name) => {
-                Self::missing(format!("there is no group {name:?}"))
-            }
-            QueueRejection::UnknownSchedule(name) => {
-                Self::missing(format!("there is no schedule {name:?}"))
-            }
-            QueueRejection::Full { messages, bytes } => Self::conflict(
-                "topic_full",
-                format!("it keeps {messages} messages of {bytes} bytes; nothing was taken"),
-            ),
-            QueueRejection::TooMany(what) => {
-                Self::conflict("too_many", format!("there may be {what} at the most"))
-            }
-            QueueRejection::Invalid(reason) => Self::unprocessable("invalid", reason),
-            QueueRejection::KeyReused => Self::unprocessable(
-                "idempotency_key_reused",
-                "this Idempotency-Key was used with another request in the last 24 hours",
-            ),
-        }
-    }
 }

@@ -2,13 +2,14 @@
 
 pub(crate) mod bodies;
 pub(crate) mod dead_letters;
+mod deliveries;
 pub(crate) mod endpoints;
 pub(crate) mod messages;
 pub(crate) mod schedules;
 pub(crate) mod topics;
 pub(crate) mod workers;
 
-use crate::http::route::{Route, routes};
+use context::http::route::{Route, routes};
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: topics::list, topics::get, dead_letters::messages, dead_letters::dead;

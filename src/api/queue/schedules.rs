@@ -7,9 +7,10 @@ use utoipa::ToSchema;
 
 use super::messages::NewMessage;
 use super::topics;
-use crate::http::extract::{Json, Path, RequestBody};
-use crate::{AdminApi, Problem};
+use super::topics::submit_counted;
 use config::cron;
+use context::http::extract::{Json, Path, RequestBody};
+use context::{AdminApi, Problem};
 use runtime::clock::now_ms;
 use schema::queue::TopicDetails;
 
@@ -53,7 +54,8 @@ pub(crate) async fn put(
             "a schedule would publish only its first message",
         ));
     }
-    admin.count(&topic, QueueRequestKind::Schedule { name, cron, next, message }).await?;
+    submit_counted(&admin, &topic, QueueRequestKind::Schedule { name, cron, next, message })
+        .await?;
     topics::get(State(admin), Path(topic)).await
 }
 
@@ -66,6 +68,6 @@ pub(crate) async fn delete(
     State(admin): State<AdminApi>,
     Path((topic, name)): Path<(String, String)>,
 ) -> Result<Json<TopicDetails>, Problem> {
-    admin.count(&topic, QueueRequestKind::Unschedule(name)).await?;
+    submit_counted(&admin, &topic, QueueRequestKind::Unschedule(name)).await?;
     topics::get(State(admin), Path(topic)).await
 }

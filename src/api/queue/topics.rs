@@ -11,10 +11,10 @@ use state::queue::request::{From as Begin, QueueRequestKind, QueueResponse};
 use state::queue::settings::{LeaseLimit, TopicSettings};
 use utoipa::ToSchema;
 
-use super::messages::{unexpected, unknown};
-use crate::http::extract::{Json, Path, Query, RequestBody};
-use crate::http::propose;
-use crate::{AdminApi, Problem};
+use super::messages::{send_topic_request, unexpected, unknown};
+use context::http::extract::{Json, Path, Query, RequestBody};
+use context::http::propose;
+use context::{AdminApi, Problem};
 use runtime::clock::{now_ms, parse_rfc3339, rfc3339};
 use schema::page::{ListPage, Paging};
 use schema::queue::{
@@ -76,7 +76,7 @@ pub(crate) async fn list(
     let mut left = topics.keys().filter(|name| after.is_none_or(|after| name.as_str() > after));
     let names: Vec<_> = left.by_ref().take(paging.limit()).collect();
     let next = if left.next().is_some() { names.last().map(ToString::to_string) } else { None };
-    let items = names.iter().filter_map(|name| admin.shown(&replica, name)).collect();
+    let items = names.iter().filter_map(|name| shown(&admin, &replica, name)).collect();
     Ok(Json(ListPage { items, next }))
 }
 
@@ -89,56 +89,54 @@ pub(crate) async fn get(
     Path(topic): Path<String>,
 ) -> Result<Json<TopicDetails>, Problem> {
     let replica = admin.read();
-    admin.shown(&replica, &topic).ok_or_else(|| unknown(&topic)).map(Json)
+    shown(&admin, &replica, &topic).ok_or_else(|| unknown(&topic)).map(Json)
 }
 
-impl AdminApi {
-    fn shown(&self, replica: &node::replica::Replica, name: &str) -> Option<TopicDetails> {
-        let state = replica.state();
-        let topic = state.data().queue.topic(name)?;
-        let now = now_ms();
-        let age = |ms: Option<u64>| {
-            ms.map(|time| std::time::Duration::from_millis(now.saturating_sub(time)).as_secs_f64())
-        };
-        let mut groups = BTreeMap::new();
-        let mut depth = Depth { delayed: count(topic.delayed.len()), ..Depth::default() };
-        let mut oldest = None;
-        for (group, group_state) in &topic.groups {
-            let GroupBacklog { ready, delayed, leased, dead, since } =
-                GroupBacklog::of(state.queue(), topic, group_state);
-            let of_group = Depth { ready, delayed, leased, dead };
-            depth.add(of_group);
-            oldest = [oldest, since].into_iter().flatten().min();
-            let finished = group_state.finished;
-            let shown = GroupDetails { depth: of_group, finished, oldest_age_s: age(since) };
-            groups.insert(group.to_string(), shown);
-        }
-        if topic.groups.is_empty() {
-            depth.ready = topic.depth() - depth.delayed;
-            let first = [&topic.urgent, &topic.normal].map(|lane| lane.messages.iter().next());
-            oldest = first.into_iter().flatten().map(|(_, message)| message.time).min();
-        }
-        let schedules = topic.schedules.iter().map(|(name, schedule)| {
-            let (cron, next) = (schedule.cron.clone(), rfc3339(schedule.next));
-            (name.clone(), ScheduleDetails { cron, next })
-        });
-        let (published, finished) = self.topics.rates(topic);
-        Some(TopicDetails {
-            name: name.into(),
-            depth,
-            messages: topic.depth(),
-            bytes: topic.bytes,
-            published: topic.urgent.published + topic.normal.published,
-            dropped: topic.dropped,
-            rates: Rates { published, finished },
-            oldest_age_s: age(oldest),
-            paused: topic.paused,
-            paused_keys: topic.paused_keys.len(),
-            groups,
-            schedules: schedules.collect(),
-            settings: behaviour_of(&topic.settings),
-        })
+fn shown(admin: &AdminApi, replica: &node::replica::Replica, name: &str) -> Option<TopicDetails> {
+    let state = replica.state();
+    let topic = state.data().queue.topic(name)?;
+    let now = now_ms();
+    let age = |ms: Option<u64>| {
+        ms.map(|time| std::time::Duration::from_millis(now.saturating_sub(time)).as_secs_f64())
+    };
+    let mut groups = BTreeMap::new();
+    let mut depth = Depth { delayed: count(topic.delayed.len()), ..Depth::default() };
+    let mut oldest = None;
+    for (group, group_state) in &topic.groups {
+        let GroupBacklog { ready, delayed, leased, dead, since } =
+            GroupBacklog::of(state.queue(), topic, group_state);
+        let of_group = Depth { ready, delayed, leased, dead };
+        depth.add(of_group);
+        oldest = [oldest, since].into_iter().flatten().min();
+        let finished = group_state.finished;
+        let shown = GroupDetails { depth: of_group, finished, oldest_age_s: age(since) };
+        groups.insert(group.to_string(), shown);
     }
+    if topic.groups.is_empty() {
+        depth.ready = topic.depth() - depth.delayed;
+        let first = [&topic.urgent, &topic.normal].map(|lane| lane.messages.iter().next());
+        oldest = first.into_iter().flatten().map(|(_, message)| message.time).min();
+    }
+    let schedules = topic.schedules.iter().map(|(name, schedule)| {
+        let (cron, next) = (schedule.cron.clone(), rfc3339(schedule.next));
+        (name.clone(), ScheduleDetails { cron, next })
+    });
+    let (published, finished) = admin.topics.rates(topic);
+    Some(TopicDetails {
+        name: name.into(),
+        depth,
+        messages: topic.depth(),
+        bytes: topic.bytes,
+        published: topic.urgent.published + topic.normal.published,
+        dropped: topic.dropped,
+        rates: Rates { published, finished },
+        oldest_age_s: age(oldest),
+        paused: topic.paused,
+        paused_keys: topic.paused_keys.len(),
+        groups,
+        schedules: schedules.collect(),
+        settings: behaviour_of(&topic.settings),
+    })
 }
 
 fn count(n: usize) -> u64 {
@@ -159,7 +157,7 @@ pub(crate) async fn put(
     let topic_settings =
         admin.read().state().data().queue.topic(&topic).map(|t| t.settings.clone());
     let settings = overlay(&behaviour, &topic_settings.unwrap_or_default());
-    admin.send_topic_request(&topic, None, QueueRequestKind::Put(settings)).await?;
+    send_topic_request(&admin, &topic, None, QueueRequestKind::Put(settings)).await?;
     get(State(admin), Path(topic)).await
 }
 
@@ -171,26 +169,30 @@ pub(crate) async fn delete(
     State(admin): State<AdminApi>,
     Path(topic): Path<String>,
 ) -> Result<Json<Concerned>, Problem> {
-    admin.count(&topic, QueueRequestKind::Delete).await.map(|messages| Json(Concerned { messages }))
+    submit_counted(&admin, &topic, QueueRequestKind::Delete)
+        .await
+        .map(|messages| Json(Concerned { messages }))
 }
 
-impl AdminApi {
-    /// Sends a request whose result is a number.
-    pub(crate) async fn count(&self, topic: &str, what: QueueRequestKind) -> Result<u64, Problem> {
-        self.count_once(topic, None, what).await
-    }
+/// Sends a request whose result is a number.
+pub(crate) async fn submit_counted(
+    admin: &AdminApi,
+    topic: &str,
+    what: QueueRequestKind,
+) -> Result<u64, Problem> {
+    submit_counted_once(admin, topic, None, what).await
+}
 
-    /// Sends a request whose result is a number, with an `Idempotency-Key`.
-    pub(crate) async fn count_once(
-        &self,
-        topic: &str,
-        idempotency: Option<(Key, Key)>,
-        what: QueueRequestKind,
-    ) -> Result<u64, Problem> {
-        match self.send_topic_request(topic, idempotency, what).await? {
-            (_, QueueResponse::Count(count)) => Ok(count),
-            (_, other) => Err(unexpected(&other)),
-        }
+/// Sends a request whose result is a number, with an `Idempotency-Key`.
+pub(crate) async fn submit_counted_once(
+    admin: &AdminApi,
+    topic: &str,
+    idempotency: Option<(Key, Key)>,
+    what: QueueRequestKind,
+) -> Result<u64, Problem> {
+    match send_topic_request(admin, topic, idempotency, what).await? {
+        (_, QueueResponse::Count(count)) => Ok(count),
+        (_, other) => Err(unexpected(&other)),
     }
 }
 
@@ -210,7 +212,7 @@ pub(crate) async fn pause(
 ) -> Result<Json<TopicDetails>, Problem> {
     let key = which(&body)?;
     let idempotency = propose::idempotency(&headers, &body.0)?;
-    admin.count_once(&topic, idempotency, QueueRequestKind::Pause(key)).await?;
+    submit_counted_once(&admin, &topic, idempotency, QueueRequestKind::Pause(key)).await?;
     get(State(admin), Path(topic)).await
 }
 
@@ -228,7 +230,7 @@ pub(crate) async fn resume(
 ) -> Result<Json<TopicDetails>, Problem> {
     let key = which(&body)?;
     let idempotency = propose::idempotency(&headers, &body.0)?;
-    admin.count_once(&topic, idempotency, QueueRequestKind::Resume(key)).await?;
+    submit_counted_once(&admin, &topic, idempotency, QueueRequestKind::Resume(key)).await?;
     get(State(admin), Path(topic)).await
 }
 
@@ -270,7 +272,7 @@ pub(crate) async fn begin(
         (None, Some(index)) => Begin::Index(index),
         (None, None) => return Err(wrong()),
     };
-    admin.count(&topic, QueueRequestKind::Begin { group, from }).await?;
+    submit_counted(&admin, &topic, QueueRequestKind::Begin { group, from }).await?;
     get(State(admin), Path(topic)).await
 }
 
@@ -282,7 +284,7 @@ pub(crate) async fn disband(
     State(admin): State<AdminApi>,
     Path((topic, group)): Path<(String, String)>,
 ) -> Result<Json<TopicDetails>, Problem> {
-    admin.count(&topic, QueueRequestKind::Disband(group)).await?;
+    submit_counted(&admin, &topic, QueueRequestKind::Disband(group)).await?;
     get(State(admin), Path(topic)).await
 }
 

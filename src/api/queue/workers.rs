@@ -8,10 +8,10 @@ use axum::http::Method;
 use axum::response::{IntoResponse as _, Response};
 
 use super::messages;
-use crate::access::tokens;
-use crate::http::access;
-use crate::http::extract::{Path, RequestBody};
-use crate::{AdminApi, BODY_BYTES_MAX};
+use context::access::tokens;
+use context::http::access;
+use context::http::extract::{Path, RequestBody};
+use context::{AdminApi, BODY_BYTES_MAX};
 use node::listen::ClientBody;
 use runtime::http::Caller;
 use schema::access::TokenScope;

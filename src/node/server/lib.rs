@@ -173,8 +173,7 @@ impl Node {
         let escrow = Escrow::new(member.clone(), inbox.clone(), on_time, raft.removed(), counts);
         task::spawn_in(&tasks, escrow.clone().run(stop()));
         let admin = AdminParts {
-            access: api::access::AccessCache::of(&member.replica),
-            channel_tests: api::ChannelTests::default(),
+            access: api::AccessCache::of(&member.replica),
             config: Arc::clone(&config),
             replica: Arc::clone(&member.replica),
             applied,
@@ -188,8 +187,8 @@ impl Node {
             clock_watch,
             settings_applied: tokio::sync::watch::Sender::new(0),
             turns: api::Turns::default(),
-            caches: Arc::default(),
-            attention: api::attention::AttentionCache::default(),
+            locals: Arc::default(),
+            console_visited: Arc::default(),
             is_stopping: Arc::default(),
         };
         task::spawn_in(&tasks, stop().run_until_cancelled_owned(enter_cluster(admin.clone())));

@@ -143,7 +143,7 @@ impl NodeParts {
             &tasks,
             webhook::serve(public, webhooks.subscribe(), feeds, pages, stop.child_token()),
         );
-        let fetch = Box::pin(api::feeds::fetch_due(apis.subscribe()));
+        let fetch = Box::pin(api::fetch_feeds(apis.subscribe()));
         task::spawn_in(&tasks, stop.child_token().run_until_cancelled_owned(fetch));
         let upkeep = Box::pin(api::access::upkeep(apis.subscribe()));
         task::spawn_in(&tasks, stop.child_token().run_until_cancelled_owned(upkeep));
@@ -392,7 +392,7 @@ impl NodeParts {
             }
             PartName::Attention => {
                 let admin = self.admin.with_config(Arc::clone(config));
-                task::spawn_in(tasks, Box::pin(api::attention::run(admin, stop())));
+                task::spawn_in(tasks, Box::pin(api::run_tasks(admin, stop())));
             }
             PartName::Certificates => {
                 let (config, tls) = (Arc::clone(config), self.admin.tls.clone());
@@ -451,7 +451,7 @@ fn admin_routes(admin: AdminApi, sessions: &console::Sessions) -> api::Api {
         config,
         sessions.clone(),
         api::imports::spooled,
-        Arc::clone(&admin.caches.visited),
+        Arc::clone(&admin.console_visited),
     );
     api::Api::new(admin, router)
 }

@@ -14,7 +14,7 @@ const OTHERS: &[(&str, &str, &str)] = &[
     ("src/api/sheets/table.rs", "ROW_BYTES_MAX", "Size of one row."),
     ("src/api/sheets/table.rs", "TITLE_ROWS_MAX", "Rows that are searched for the header."),
     ("src/api/imports/workbook.rs", "UNPACKED_MAX", "Bytes of a decompressed workbook."),
-    ("src/api/http/calendar.rs", "DAYS_MAX", "Days in one request for daily figures."),
+    ("src/api/context/http/calendar.rs", "DAYS_MAX", "Days in one request for daily figures."),
     ("src/api/schema/page.rs", "PAGE_MAX", "Items on one page of an API response."),
     ("src/console/access.rs", "FORM_BYTES_MAX", "Size of a form in the console."),
     ("src/console/access.rs", "VIEWER_FORM_BYTES_MAX", "Size of a viewer's form."),

@@ -8,8 +8,8 @@ use state::{Data, Millis};
 
 use super::masters::DoubtedMaster;
 use super::overview::AuditView;
-use crate::attention::findings::Findings;
-use crate::attention::items::{named, product};
+use crate::findings::Findings;
+use crate::items::{named, product};
 use schema::audits::AuditStatus;
 use schema::conditions::{Code, Condition};
 use state::links::names::ItemId;

@@ -10,8 +10,8 @@ use state::limits::LEVEL_COUNTS_MAX;
 use state::locations::Manager;
 use state::{Data, Id, Stamp};
 
-use crate::feeds::last_change;
-use crate::stock::shortfalls::order_line;
+use inventory::feeds::last_change;
+use inventory::stock::shortfalls::order_line;
 use node::replica::history::{History, HistoryError};
 
 /// A level that a feed has counted.

@@ -19,8 +19,8 @@ use tokio::time::sleep;
 
 use super::feeds;
 use super::overview::EVERY_MS;
-use crate::stock::shortfalls::order_line;
-use crate::{AdminApi, Problem};
+use context::{AdminApi, Problem};
+use inventory::stock::shortfalls::order_line;
 use node::poll::audit::{awaits_masters, due_at};
 use node::replica::history::{History, HistoryError};
 use runtime::clock::now_ms;

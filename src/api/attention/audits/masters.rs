@@ -11,9 +11,10 @@ use state::locations::Manager;
 use state::{Data, Id, State};
 
 use super::withheld;
-use crate::attention::channel_faults;
-use crate::attention::items::named;
-use crate::{AdminApi, feeds};
+use crate::channel_faults;
+use crate::items::named;
+use context::AdminApi;
+use inventory::feeds;
 use schema::conditions::{Code, Condition};
 
 /// The differing levels whose listings are counted one by one. Beyond that, no listing counts as verified.

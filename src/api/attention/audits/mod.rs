@@ -13,23 +13,23 @@ pub(crate) mod conditions;
 mod feeds;
 pub(crate) mod ledger;
 mod masters;
-pub(crate) mod overview;
+pub mod overview;
 mod withheld;
 
 use axum::extract::State;
 use state::Command;
 use state::audit::AuditEvent;
 
-use crate::attention::items::item;
-use crate::http::extract::{Json, Query};
-use crate::http::route::{Route, routes};
-use crate::http::view;
-use crate::{AdminApi, Problem};
+use crate::items::item;
+use context::http::extract::{Json, Query};
+use context::http::route::{Route, routes};
+use context::http::view;
+use context::{AdminApi, Problem};
 use overview::{AuditView, overview, views};
 use schema::audits::{AuditFinding, AuditOverview, AuditQuery, AuditStatus};
 use schema::page::{ListPage, Paging};
 
-pub(crate) const ROUTES: &[Route] = routes! {
+pub const ROUTES: &[Route] = routes! {
     Read: list, findings;
     Write: start;
 };

@@ -9,8 +9,8 @@ use state::limits::{HOUR_MS, MINUTE_MS};
 use state::{Id, Millis, State};
 
 use super::masters::{self, DoubtedMaster};
-use crate::AdminApi;
-use crate::attention::channels_lacking_orders;
+use crate::channels_lacking_orders;
+use context::AdminApi;
 use node::metrics::AuditCounts;
 use node::poll::audit::due_at;
 use runtime::clock::{now_ms, rfc3339};
@@ -29,13 +29,13 @@ const START_MS_MAX: Millis = MINUTE_MS;
 const RUNNING_MS_MAX: Millis = 12 * HOUR_MS;
 
 /// An audit, with the facts about its channel.
-pub(crate) struct AuditView {
+pub struct AuditView {
     /// `None` for the ledger.
-    pub(crate) channel: Option<String>,
+    pub channel: Option<String>,
     pub(crate) audit: Audit,
-    pub(crate) status: AuditStatus,
-    pub(super) due_at: Option<Millis>,
-    pub(super) now: Millis,
+    pub status: AuditStatus,
+    pub due_at: Option<Millis>,
+    pub now: Millis,
     /// The listings that the channel is known to have, apart from the findings.
     known_listings: u64,
     /// True if the channel's orders cannot be read or recorded. Its targets may then include sold units.
@@ -47,7 +47,8 @@ pub(crate) struct AuditView {
 }
 
 /// The audits of all channels, and last that of the ledger. Cheap.
-pub(crate) fn views(admin: &AdminApi, state: &State) -> Vec<AuditView> {
+#[must_use]
+pub fn views(admin: &AdminApi, state: &State) -> Vec<AuditView> {
     let (config, data, now) = (&admin.config, state.data(), now_ms());
     let lacking_orders = channels_lacking_orders(admin, data);
     let doubted = masters::doubted(admin, state, &lacking_orders);
@@ -148,7 +149,8 @@ pub(crate) fn overview(views: &[AuditView]) -> AuditOverview {
 
 impl AuditView {
     /// The values of the gauges; `None` for the ledger.
-    pub(crate) fn counts(&self) -> Option<AuditCounts> {
+    #[must_use]
+    pub fn counts(&self) -> Option<AuditCounts> {
         let Verification { listings, verified, not_synced, .. } = self.verification();
         Some(AuditCounts {
             channel: self.channel.clone()?,

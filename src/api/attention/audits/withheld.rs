@@ -8,7 +8,7 @@ use state::limits::DRIFT_MIN;
 use state::listing::ListingId;
 
 use super::masters::TRACED_MAX;
-use crate::attention::drift_condition;
+use crate::drift_condition;
 use schema::conditions::Condition;
 
 /// The listings whose questions keep many units off sale, or the last ones.

@@ -9,18 +9,17 @@ use base64::engine::general_purpose::STANDARD;
 use connectors::ChannelKind;
 use connectors::kind::CheckoutSupport;
 use serde_json::json;
+use state::Data;
 use state::people::{AccessRequest, CredentialId};
-use state::{Data, Millis};
 
-use crate::http::extract::{Json, Path};
-use crate::imports::run::patiently;
-use crate::{AdminApi, Problem};
 use config::ChannelConfig;
+use context::http::extract::{Json, Path};
+use context::http::propose::patiently;
+use context::{AdminApi, Problem};
 use node::webhook::checkout;
 use runtime::clock::{now_ms, rfc3339};
 use schema::access::TokenDetails;
 use schema::checkout::{CheckoutDetails, CheckoutPairing, ProtectionStatus};
-use schema::conditions::Condition;
 
 pub(super) fn details(data: &Data, name: &str) -> Option<CheckoutDetails> {
     let (definition, now) = (&data.channels.get(name)?.definition, now_ms());
@@ -45,17 +44,6 @@ pub(super) fn details(data: &Data, name: &str) -> Option<CheckoutDetails> {
         oversells_prevented: protection.prevented,
         unchecked: protection.unchecked(now).map_or(0, |(count, _)| count),
     })
-}
-
-/// The conditions of a shop that has sold without a check.
-pub(crate) fn conditions(data: &Data, name: &str, now: Millis) -> impl Iterator<Item = Condition> {
-    let protection = data.protection(name);
-    let unchecked = protection
-        .unchecked(now)
-        .map(|(count, at)| Condition::checkouts_unchecked(name, count).since(at));
-    let bypassed =
-        protection.bypassed_since(now).map(|at| Condition::checkout_silent(name).since(at));
-    unchecked.into_iter().chain(bypassed)
 }
 
 fn checkout_details(admin: &AdminApi, name: &str) -> Result<CheckoutDetails, Problem> {
@@ -109,7 +97,7 @@ pub(crate) async fn pair(
         ));
     }
     let created = AccessRequest::Created(CredentialId::Pairing(name.clone()), None);
-    patiently(|| crate::access::commit(&admin, Some(&asker.name), created.clone())).await?;
+    patiently(|| context::access::commit(&admin, Some(&asker.name), created.clone())).await?;
     // After that commit, this node knows of each earlier revocation.
     let secret = secret(channel).ok_or_else(no_secret)?;
     let code =

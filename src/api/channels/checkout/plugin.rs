@@ -9,8 +9,8 @@ use state::sync::checkout::PluginVersion;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
-use crate::http::extract::Path;
-use crate::{AdminApi, Problem};
+use context::http::extract::Path;
+use context::{AdminApi, Problem};
 
 macro_rules! embedded {
     ($($name:literal),+ $(,)?) => {

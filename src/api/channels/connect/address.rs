@@ -7,7 +7,7 @@ use schema::connect::CheckResult;
 use schema::errors::decode;
 
 use super::settings::wrong;
-use crate::{AdminApi, Problem};
+use context::{AdminApi, Problem};
 
 const FIX: &str = "Check its DNS record, port and proxy";
 

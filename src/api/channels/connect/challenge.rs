@@ -16,8 +16,8 @@ use state::limits::DAY_MS;
 
 use super::consent::draft;
 use super::settings::RequestedConnection;
-use crate::http::extract::{Json, Path};
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Path};
+use context::{AdminApi, Problem};
 
 /// How long the nodes respond without a channel.
 const DRAFT_MS: u64 = 7 * DAY_MS;

@@ -20,8 +20,8 @@ use state::channel::connections::{ConnectionEvent, Draft};
 use state::limits::MINUTE_MS;
 
 use super::settings::{RequestedConnection, random};
-use crate::http::extract::{Json, Path};
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Path};
+use context::{AdminApi, Problem};
 
 /// How long a consent may take, and how long its result waits for its connection.
 const DRAFT_MS: u64 = 60 * MINUTE_MS;

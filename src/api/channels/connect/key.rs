@@ -8,9 +8,9 @@ use schema::connect::ClusterKey;
 use state::Command;
 use state::machine::trust::TrustEvent;
 
-use crate::http::extract::{Json, Query};
-use crate::http::view::DONE;
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Query};
+use context::http::view::DONE;
+use context::{AdminApi, Problem};
 
 /// Gives the recovery key. Keep it apart from the backups: with both, the credentials of all channels can be read.
 #[utoipa::path(post, path = "/cluster/key/export", operation_id = "export_key", tag = "cluster", params(KeyExportQuery),

@@ -40,9 +40,10 @@ use state::allocation::policy::Policy;
 use state::channel::connections::{ConnectionEvent, NewConnection};
 
 use super::catalogue;
-use crate::http::extract::{Json, Path, RequestBody};
-use crate::http::route::{Route, routes};
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Path, RequestBody};
+use context::http::route::{Route, routes};
+use context::{AdminApi, Problem};
+use inventory::changes::preview::rehearse;
 use schema::errors::decode;
 use settings::RequestedConnection;
 
@@ -155,7 +156,7 @@ async fn put(
         admin.vault.channel(&name).ok().filter(|config| target(config) != target(&channel))
     {
         let tried = command.clone();
-        admin.rehearse(|rehearsal| rehearsal.apply(tried)).await?;
+        rehearse(&admin, |rehearsal| rehearsal.apply(tried)).await?;
         unsubscribe(subscribed(&admin, Some(&previous))).await;
     }
     admin.change(&command).await?;

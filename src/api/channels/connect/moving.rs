@@ -17,7 +17,7 @@ use state::{Data, Millis};
 use types::fact::Fact;
 
 use super::settings::{RequestedConnection, ShopMoved, wrong};
-use crate::{AdminApi, Problem};
+use context::{AdminApi, Problem};
 
 /// The number of orders that are compared.
 const COMPARED_MAX: usize = 5;

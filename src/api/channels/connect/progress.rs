@@ -13,9 +13,9 @@ use state::Data;
 use state::channel::Channel;
 use state::channel::connections::{Connection, Stage, SubscriptionCheck};
 
-use crate::http::extract::{Json, Path};
-use crate::wording::{counted, part_of};
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Path};
+use context::wording::{counted, part_of};
+use context::{AdminApi, Problem};
 use runtime::text::grouped;
 use schema::errors::decode;
 use types::errors;
@@ -37,7 +37,7 @@ pub(super) fn details(admin: &AdminApi, name: &str) -> Result<ConnectionDetails,
     let channel_state = data.connections.by_channel.get(name).zip(data.channels.get(name));
     let (connection, channel) =
         channel_state.ok_or_else(|| Problem::missing(errors::not_connected(name)))?;
-    let mut conditions = crate::attention::of_channel(admin, state, name);
+    let mut conditions = attention::of_channel(admin, state, name);
     conditions.retain(|item| !is_step(item));
     let steps = steps(state, name, connection, channel, config.as_ref());
     let is_subscribed = steps.iter().any(|step| step.step == ConnectStage::Webhooks && step.done);

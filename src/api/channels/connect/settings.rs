@@ -12,7 +12,7 @@ use state::channel::Definition;
 use state::channel::connections::{Connection, Draft, SealedSettings};
 
 use crate::channels::drifts::treatment;
-use crate::{AdminApi, Problem};
+use context::{AdminApi, Problem};
 use schema::Named as _;
 
 /// Keys that belong to the channel's definition, which `channel set` changes too.
@@ -106,7 +106,7 @@ impl RequestedConnection {
             request.settings.iter().map(|(key, value)| (key, value.trim())).collect();
         if let Some(sum) = given.get("sells_from") {
             let sum: Vec<_> = ChannelSettings::items(sum).map(Into::into).collect();
-            crate::stock::locations::check_sum(admin, &sum).await?;
+            inventory::stock::locations::check_sum(admin, &sum).await?;
         }
         let was_secret_given =
             connection.as_ref().is_some_and(|connection| connection.is_secret_given);

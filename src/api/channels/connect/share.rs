@@ -8,8 +8,8 @@ use schema::changes::{DryRun, Imported};
 use state::Data;
 use state::allocation::policy::{Mode, Policy, Weights};
 
-use crate::http::extract::{Json, Path, Query};
-use crate::{AdminApi, Problem, imports};
+use context::http::extract::{Json, Path, Query};
+use context::{AdminApi, Problem};
 
 /// The patterns of the policies that split a SKU of a channel among other channels only.
 pub(crate) fn without_share(data: &Data, name: &str) -> BTreeSet<String> {

@@ -11,10 +11,10 @@ use state::{Amount, Data, Id};
 
 use super::allocation::of_sku;
 use crate::channels::closed_until;
-use crate::http::extract::{Json, Path, Query};
-use crate::http::view;
-use crate::{AdminApi, Problem};
 use config::in_percent;
+use context::http::extract::{Json, Path, Query};
+use context::http::view;
+use context::{AdminApi, Problem};
 use node::leader::poisson::float;
 use node::leader::velocity::lag_of;
 use node::replica::Frozen;

@@ -8,7 +8,7 @@ use state::sync::unshipped::resalable;
 
 use super::{ExplainPath, listing_name};
 use crate::channels::awaited;
-use crate::stock::off_sale;
+use inventory::stock::off_sale;
 use runtime::clock::rfc3339;
 use schema::off_sale::OffSaleUnits;
 

@@ -58,7 +58,7 @@ impl StoredTokenCache {
     }
 }
 
-pub(super) fn details(token: &AdminToken) -> TokenDetails {
+pub fn details(token: &AdminToken) -> TokenDetails {
     let scopes = scopes(token).map(Into::into).collect();
     TokenDetails { name: token.name.clone(), scopes, role: None }
 }
@@ -79,7 +79,8 @@ fn matching<'a>(
 }
 
 /// Finds a token among those that this node knows now, and notes its use.
-pub(crate) fn find(admin: &AdminApi, secret: &str) -> Option<TokenDetails> {
+#[must_use]
+pub fn find(admin: &AdminApi, secret: &str) -> Option<TokenDetails> {
     let stored = admin.access.tokens.current(admin);
     let of_file: Vec<_> = admin.config.file_tokens().collect();
     let usable = stored.iter().filter(|token| of_file.iter().all(|own| own.name != token.name));
@@ -99,7 +100,7 @@ pub(crate) async fn find_current(
     let found = find(admin, secret);
     let is_decided = match &found {
         Some(token) => scope != Scope::Admin || admin.config.file_token(&token.name).is_some(),
-        None => secret.is_empty() || secret.starts_with(crate::people::sessions::PREFIX),
+        None => secret.is_empty() || secret.starts_with(super::sessions::PREFIX),
     };
     if is_decided || !admin.raft.status().reaches_leader() {
         return found;

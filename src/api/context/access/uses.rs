@@ -11,20 +11,20 @@ use runtime::clock::now_ms;
 
 /// The uses on this node that are not committed yet.
 #[derive(Default)]
-pub(crate) struct RecentUses(Mutex<BTreeMap<CredentialId, Millis>>);
+pub struct RecentUses(Mutex<BTreeMap<CredentialId, Millis>>);
 
 impl RecentUses {
-    pub(crate) fn record(&self, id: CredentialId) {
+    pub fn record(&self, id: CredentialId) {
         self.0.lock().insert(id, now_ms());
     }
 
-    pub(super) fn all(&self) -> BTreeMap<CredentialId, Millis> {
+    pub fn all(&self) -> BTreeMap<CredentialId, Millis> {
         self.0.lock().clone()
     }
 }
 
 /// Commits all recent uses in one command. After an error, they are kept for the next call.
-pub(super) async fn commit(admin: &AdminApi) -> Result<(), Problem> {
+pub async fn commit(admin: &AdminApi) -> Result<(), Problem> {
     let uses = admin.access.uses.all();
     if !uses.is_empty() {
         super::commit(admin, None, AccessRequest::Used(uses.clone().into_iter().collect())).await?;

@@ -13,13 +13,14 @@ use node::escrow::Requester;
 use schema::changes::CHANGE_KEY;
 
 /// The hash of a change key. Each token has its own keys.
-pub(super) fn hashed(token: Option<&str>, key: &str) -> Key {
+#[must_use]
+pub fn hashed(token: Option<&str>, key: &str) -> Key {
     connectors::key(["action", token.unwrap_or_default(), key].join("\0").as_bytes())
 }
 
 impl AdminApi {
     /// The hash of a request's change key. The key is ignored until the cluster is set up.
-    pub(crate) fn action_key(&self, headers: &HeaderMap) -> Result<Option<Key>, Problem> {
+    pub fn action_key(&self, headers: &HeaderMap) -> Result<Option<Key>, Problem> {
         let Some(value) = headers.get(CHANGE_KEY) else { return Ok(None) };
         let text = value.to_str().ok().filter(|text| (1..=NAME_LEN_MAX).contains(&text.len()));
         let text = text.ok_or_else(|| {
@@ -30,7 +31,7 @@ impl AdminApi {
     }
 
     /// Changes the settings of a SKU, as a change if the request has a change key.
-    pub(crate) async fn edit_sku(
+    pub async fn edit_sku(
         &self,
         headers: &HeaderMap,
         sku: &str,
@@ -44,7 +45,7 @@ impl AdminApi {
     }
 
     /// Commits a request of the action with this key.
-    pub(crate) async fn submit_action(
+    pub async fn submit_action(
         &self,
         headers: &HeaderMap,
         key: Key,

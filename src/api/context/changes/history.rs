@@ -98,7 +98,7 @@ async fn commit_note(admin: AdminApi, token: Option<String>, key: Key, note: Act
 }
 
 /// Notes a new password. It is set by a sign-in, which has neither a token nor a change key.
-pub(crate) async fn note_password(admin: &AdminApi, person: &str) {
+pub async fn note_password(admin: &AdminApi, person: &str) {
     let Ok(id) = crate::random_id() else { return };
     let name = action_name("Set the password of", person);
     let note = ActionRequest::Note(ChangeKind::Administration, name, Permanence::Credentials);
@@ -106,7 +106,7 @@ pub(crate) async fn note_password(admin: &AdminApi, person: &str) {
 }
 
 /// Gives the current action a more exact name than its path allows.
-pub(crate) fn rename(verb: &str, object: &str) {
+pub fn rename(verb: &str, object: &str) {
     let _ = CURRENT.try_with(|action| *action.name.lock() = action_name(verb, object));
 }
 
@@ -131,7 +131,7 @@ impl AdminApi {
     }
 
     /// Spares the current action its note, if its command at this log index has begun a change.
-    pub(crate) fn observe_change(&self, index: u64) {
+    pub fn observe_change(&self, index: u64) {
         let _ = CURRENT.try_with(|action| {
             let is_change = self.read().state().data().changes.by_id().contains_key(&index);
             action.is_decided.fetch_or(is_change, Ordering::Relaxed);

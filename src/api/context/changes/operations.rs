@@ -7,7 +7,7 @@ use crate::http::route::Route;
 use config::Scope;
 
 /// The id of each operation, its name with parameters of its path, and the reason why it has no undo.
-const NAMED: &[(&str, &str, Option<Permanence>)] = &[
+pub const NAMED: &[(&str, &str, Option<Permanence>)] = &[
     ("pause_channel", "Paused updates to {channel}", None),
     ("resume_channel", "Resumed updates to {channel}", None),
     ("close_channel", "Stopped selling in {channel}", None),
@@ -85,16 +85,18 @@ const NAMED: &[(&str, &str, Option<Permanence>)] = &[
 ];
 
 /// The operations that a change key makes a change, which their rules name.
-const NAMED_BY_RULES: &str = "book_movements put_sku rename_sku merge_sku archive_sku \
+pub const NAMED_BY_RULES: &str = "book_movements put_sku rename_sku merge_sku archive_sku \
     unarchive_sku unlink_listings close_order take_return";
 
 /// Returns true if a `Change-Key` has an effect on an operation.
-pub(crate) fn takes_change_key(operation: &str) -> bool {
+#[must_use]
+pub fn takes_change_key(operation: &str) -> bool {
     named(operation).is_some() || NAMED_BY_RULES.split(' ').any(|id| id == operation)
 }
 
 /// The name of an operation, and the reason why it has no undo.
-pub(super) fn named(operation: &str) -> Option<(&'static str, Option<Permanence>)> {
+#[must_use]
+pub fn named(operation: &str) -> Option<(&'static str, Option<Permanence>)> {
     NAMED.iter().find(|(id, ..)| *id == operation).map(|&(_, name, reason)| (name, reason))
 }
 
@@ -103,55 +105,4 @@ pub(super) fn kind(route: &Route) -> ChangeKind {
     let is_public = matches!(route.scope, Some(Scope::Stock | Scope::Write))
         || matches!((route.path)().split('/').nth(2), Some("channels" | "feeds" | "topics"));
     if is_public { ChangeKind::Settings } else { ChangeKind::Administration }
-}
-
-#[cfg(test)]
-mod tests {
-    use utoipa::openapi::path::HttpMethod;
-
-    use super::*;
-
-    const UNNAMED: &[&str] = &[
-        NAMED_BY_RULES,
-        // They make a change without a key, or mark one as undone.
-        "make_channel_live undo_change put_policies give_channel_share \
-         link_listings send_feed_file accept_feed_file receive_incoming import_stock \
-         import_products import_receipt import_listings import_skus import_kits apply_stocktake \
-         act_on_document",
-        // They only read, check or test.
-        "read_layout read_catalogue reconcile_channel start_audits send_test_message \
-         test_endpoint build_snapshot",
-        // They are steps of an action that is listed when it ends.
-        "begin_challenge begin_consent end_consent prepare_totp save_counts clear_count",
-        // Sessions are in the list of access.
-        "sign_in sign_out",
-        // They are the traffic of producers and workers.
-        "publish lease ack nack extend_leases",
-        // Their node is in no working cluster yet.
-        "init_cluster join_cluster restore recover_cluster",
-    ];
-
-    // A new form or command would be missing from the history, or its undo would need less than it did.
-    #[test]
-    fn each_writing_operation_is_named_or_excepted() {
-        let mut writing = Vec::new();
-        for route in crate::ROUTES.iter().copied().flatten() {
-            if (route.methods)().iter().any(|method| matches!(method, HttpMethod::Get)) {
-                continue;
-            }
-            let id = (route.operation)().operation_id.unwrap();
-            if let Some((name, reason)) = named(&id) {
-                assert!(reason.is_some() || route.scope == Some(Scope::Write), "{id}");
-                for parameter in name.split(' ').filter(|word| word.starts_with('{')) {
-                    assert!((route.path)().contains(parameter), "{id}: {parameter}");
-                }
-            }
-            writing.push(id);
-        }
-        let mut known: Vec<&str> = UNNAMED.iter().flat_map(|ids| ids.split(' ')).collect();
-        known.extend(NAMED.iter().map(|(id, ..)| *id));
-        known.sort_unstable();
-        writing.sort_unstable();
-        assert_eq!(writing, known);
-    }
 }

@@ -15,8 +15,7 @@ use state::people::CredentialId;
 
 use super::extract::Json;
 use super::parameters;
-use crate::access::tokens;
-use crate::people::sessions;
+use crate::access::{sessions, tokens};
 use crate::{AdminApi, Problem};
 use config::{AdminToken, Scope};
 use runtime::http::Caller;
@@ -40,7 +39,7 @@ struct FailedLogins {
 }
 
 /// Replaces the address of a trusted proxy with that of its client, for this request.
-pub(crate) fn identify_client<B>(admin: &AdminApi, request: &mut Request<B>) {
+pub fn identify_client<B>(admin: &AdminApi, request: &mut Request<B>) {
     let Some(peer) = request.extensions().get::<Caller>() else { return };
     let client = admin.config.listen.trusted_proxies.client(peer.address, request.headers());
     if let Some(caller) = request.extensions_mut().get_mut::<Caller>() {
@@ -49,7 +48,7 @@ pub(crate) fn identify_client<B>(admin: &AdminApi, request: &mut Request<B>) {
 }
 
 /// Logs a wrong credential, never with its text, and delays the response.
-pub(crate) async fn failed_login(from: Option<SocketAddr>, path: &str, person: Option<&str>) {
+pub async fn failed_login(from: Option<SocketAddr>, path: &str, person: Option<&str>) {
     static FAILED: Mutex<FailedLogins> =
         Mutex::new(FailedLogins { window_began: None, in_window: 0, total: 0 });
     {
@@ -71,7 +70,7 @@ pub(crate) async fn failed_login(from: Option<SocketAddr>, path: &str, person: O
 pub(crate) const ASKER: &str = "stockraft-token";
 
 /// The secret that a request was sent with; empty without one.
-pub(crate) fn bearer(headers: &HeaderMap) -> &str {
+pub fn bearer(headers: &HeaderMap) -> &str {
     let header = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
     let sent = header.and_then(|value| value.split_once(' '));
     let sent = sent.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
@@ -97,7 +96,7 @@ async fn asker(
 }
 
 /// Refuses an asker who could give others, by a login or a token, more than they may do themselves.
-pub(crate) fn check_allows_all(asker: &TokenDetails) -> Result<(), Problem> {
+pub fn check_allows_all(asker: &TokenDetails) -> Result<(), Problem> {
     let reason = "this needs the scopes read, write and admin";
     if asker.allows_all() { Ok(()) } else { Err(Problem::forbidden(reason.into())) }
 }
@@ -109,11 +108,12 @@ pub(crate) async fn token(Extension(asker): Extension<TokenDetails>) -> Json<Tok
     Json(asker)
 }
 
-pub(crate) fn scopes(token: &AdminToken) -> impl Iterator<Item = TokenScope> {
+pub fn scopes(token: &AdminToken) -> impl Iterator<Item = TokenScope> {
     token.scopes.iter().copied().map(token_scope)
 }
 
-pub(crate) const fn token_scope(scope: Scope) -> TokenScope {
+#[must_use]
+pub const fn token_scope(scope: Scope) -> TokenScope {
     match scope {
         Scope::Read => TokenScope::Read,
         Scope::Stock => TokenScope::Stock,
@@ -124,18 +124,14 @@ pub(crate) const fn token_scope(scope: Scope) -> TokenScope {
 }
 
 /// The scope and the parameters of a group of operations, against which its requests are checked.
-pub(crate) struct Guard {
-    pub(crate) admin: AdminApi,
-    pub(crate) scope: Scope,
-    pub(crate) parameters: parameters::QueryParameters,
+pub struct Guard {
+    pub admin: AdminApi,
+    pub scope: Scope,
+    pub parameters: parameters::QueryParameters,
 }
 
 /// Lets a request through if its token has the scope, and its operation has all of its parameters.
-pub(crate) async fn check(
-    State(guard): State<Arc<Guard>>,
-    mut request: Request,
-    next: Next,
-) -> Response {
+pub async fn check(State(guard): State<Arc<Guard>>, mut request: Request, next: Next) -> Response {
     let Guard { admin, scope, parameters } = &*guard;
     let guesses = request.headers().contains_key(AUTHORIZATION);
     let found = match asker(admin, *scope, request.method(), request.headers()).await {
@@ -172,7 +168,7 @@ pub(crate) async fn check(
 }
 
 /// Marks a request as one of the token or the person with this name.
-pub(crate) fn admit<B>(name: &str, request: &mut Request<B>) {
+pub fn admit<B>(name: &str, request: &mut Request<B>) {
     Caller::prove(request.extensions());
     let name = HeaderValue::from_bytes(name.as_bytes());
     request.headers_mut().insert(ASKER, name.unwrap_or(HeaderValue::from_static("?")));

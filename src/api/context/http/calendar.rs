@@ -11,17 +11,17 @@ use crate::Problem;
 const DAYS_MAX: u32 = 366;
 
 /// Checks the parameter `days`.
-pub(crate) fn days(days: u32) -> Result<u32, Problem> {
+pub fn days(days: u32) -> Result<u32, Problem> {
     let reason = || Problem::invalid_field("days", format!("between 1 and {DAYS_MAX}"));
     Some(days).filter(|days| (1..=DAYS_MAX).contains(days)).ok_or_else(reason)
 }
 
 /// The zone in which days begin.
-pub(crate) struct Calendar(TimeZone);
+pub struct Calendar(TimeZone);
 
 impl Calendar {
     /// Reads the parameter `time_zone`.
-    pub(crate) fn of(zone: Option<&str>) -> Result<Self, Problem> {
+    pub fn of(zone: Option<&str>) -> Result<Self, Problem> {
         let Some(zone) = zone.filter(|zone| *zone != "UTC") else { return Ok(Self(TimeZone::UTC)) };
         DateTimeParser::new().parse_time_zone(zone).map(Self).map_err(|_| {
             let reason =
@@ -31,13 +31,15 @@ impl Calendar {
     }
 
     /// The last millisecond of a day.
-    pub(crate) fn end_of(&self, day: Date) -> Option<u64> {
+    #[must_use]
+    pub fn end_of(&self, day: Date) -> Option<u64> {
         let next = day.tomorrow().ok()?.to_zoned(self.0.clone()).ok()?;
         (next.timestamp().as_millisecond() - 1).try_into().ok()
     }
 
     /// The day of a time in milliseconds; `None` after the year 9999.
-    pub(crate) fn day(&self, time: u64) -> Option<Date> {
+    #[must_use]
+    pub fn day(&self, time: u64) -> Option<Date> {
         Some(self.0.to_datetime(Timestamp::from_millisecond(time.try_into().ok()?).ok()?).date())
     }
 }

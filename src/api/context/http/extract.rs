@@ -23,16 +23,16 @@ use crate::{BODY_BYTES_MAX, Problem};
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A body of JSON, whatever its content type says: `curl -d` calls it a form.
-pub(crate) struct Json<T>(pub(crate) T);
+pub struct Json<T>(pub T);
 
 /// A complete body.
-pub(crate) struct RequestBody(pub(crate) Bytes);
+pub struct RequestBody(pub Bytes);
 
 /// The values in the URL's path.
-pub(crate) struct Path<T>(pub(crate) T);
+pub struct Path<T>(pub T);
 
 /// The parameters in the URL's query.
-pub(crate) struct Query<T>(pub(crate) T);
+pub struct Query<T>(pub T);
 
 impl<S: Send + Sync> FromRequest<S> for RequestBody {
     type Rejection = Problem;
@@ -51,14 +51,14 @@ impl<S: Send + Sync> FromRequest<S> for RequestBody {
 
 impl RequestBody {
     /// The body as JSON.
-    pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T, Problem> {
+    pub fn json<T: DeserializeOwned>(&self) -> Result<T, Problem> {
         check_values(&self.0, VALUES_MAX)
             .map_err(|reason| Problem::too_large(format!("the body is too large: {reason}")))?;
         self.parse()
     }
 
     /// The same, for a type that keeps parts as text. They are checked as if they were read.
-    pub(crate) fn json_with_raw<T: DeserializeOwned>(&self) -> Result<T, Problem> {
+    pub fn json_with_raw<T: DeserializeOwned>(&self) -> Result<T, Problem> {
         self.json::<AnyJson>().and_then(|AnyJson| self.parse())
     }
 
@@ -86,7 +86,7 @@ impl RequestBody {
     }
 
     /// The body as JSON; the default value if the body is empty or null.
-    pub(crate) fn json_or_default<T: Default + DeserializeOwned>(&self) -> Result<T, Problem> {
+    pub fn json_or_default<T: Default + DeserializeOwned>(&self) -> Result<T, Problem> {
         if self.0.is_empty() || self.0.trim_ascii() == b"null" {
             Ok(T::default())
         } else {
@@ -96,7 +96,7 @@ impl RequestBody {
 
     /// The body as JSON, which may be the response `A` of a `GET`. The members that only that response has are ignored, and
     /// all other unknown ones are refused.
-    pub(crate) fn json_of_response<T: DeserializeOwned + PartialSchema, A: PartialSchema>(
+    pub fn json_of_response<T: DeserializeOwned + PartialSchema, A: PartialSchema>(
         &self,
     ) -> Result<T, Problem> {
         let mut sent: serde_json::Map<String, Value> = self.json()?;
@@ -116,7 +116,7 @@ impl RequestBody {
 
     /// The body as JSON, which may only have these members. For types with flattened parts, which would ignore an
     /// unknown member: a misspelt filter would match everything.
-    pub(crate) fn json_of<T: DeserializeOwned>(&self, members: &[&str]) -> Result<T, Problem> {
+    pub fn json_of<T: DeserializeOwned>(&self, members: &[&str]) -> Result<T, Problem> {
         let sent: BTreeMap<String, Value> = self.json()?;
         match sent.keys().find(|member| !members.contains(&member.as_str())) {
             None => self.json(),

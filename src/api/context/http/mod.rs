@@ -1,17 +1,18 @@
 //! The parts that all handlers share: access control, routes, parsing, proposals and errors.
 
-pub(crate) mod access;
-pub(crate) mod calendar;
-pub(crate) mod extract;
-pub(crate) mod parameters;
-pub(crate) mod problem;
-pub(crate) mod propose;
-pub(crate) mod request_id;
-pub(crate) mod route;
-pub(crate) mod view;
+pub mod access;
+pub mod calendar;
+pub mod extract;
+pub mod parameters;
+pub mod problem;
+pub mod propose;
+mod rejections;
+pub mod request_id;
+pub mod route;
+pub mod view;
 
 use route::{Route, routes};
 
-pub(crate) const ROUTES: &[Route] = routes! {
+pub const ROUTES: &[Route] = routes! {
     Read: access::token;
 };

@@ -10,10 +10,11 @@ use utoipa::openapi::{OpenApi, RefOr};
 use crate::Problem;
 
 /// The query parameters of each operation, by method and path.
-pub(crate) type QueryParameters = BTreeMap<(&'static str, String), Vec<String>>;
+pub type QueryParameters = BTreeMap<(&'static str, String), Vec<String>>;
 
 /// Reads the parameters from the `OpenAPI` document of a group of operations.
-pub(crate) fn of(api: &OpenApi) -> QueryParameters {
+#[must_use]
+pub fn of(api: &OpenApi) -> QueryParameters {
     let mut parameters = BTreeMap::new();
     for (path, item) in &api.paths.paths {
         let PathItem { get, put, post, delete, .. } = item;

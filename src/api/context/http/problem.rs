@@ -28,7 +28,7 @@ const FIELD_CODES: [&str; 10] = [
 
 /// The error, and what to do about it.
 #[derive(Clone, Debug, Serialize, ToSchema)]
-pub(crate) struct Problem {
+pub struct Problem {
     /// The code: a fixed name for the kind of problem. Branch on this, and never on `detail`.
     #[serde(rename = "type")]
     kind: &'static str,
@@ -66,7 +66,8 @@ struct ProblemResponse<'a> {
 
 /// The field in an error that exists only as text, such as a stored reply. Checks write `path: reason`, and serde quotes a missing
 /// or unknown name. Handlers use [`Problem::at`] instead.
-pub(crate) fn named_field(error: &str) -> Option<String> {
+#[must_use]
+pub fn named_field(error: &str) -> Option<String> {
     let error = error.trim_start_matches("Failed to deserialize query string: ");
     let is_path = |path: &str| {
         path.starts_with(char::is_lowercase)
@@ -98,12 +99,14 @@ impl Problem {
     }
 
     /// Sets the field that is wrong.
-    pub(crate) fn with_field(self, field: &str) -> Self {
+    #[must_use]
+    pub fn with_field(self, field: &str) -> Self {
         Self { field: Some(field.into()), ..self }
     }
 
     /// Sets the field that is wrong, and begins `detail` with it. A field that is set already becomes its member.
-    pub(crate) fn at(self, field: &str) -> Self {
+    #[must_use]
+    pub fn at(self, field: &str) -> Self {
         let (path, detail) = match &self.field {
             Some(member) => (format!("{field}.{member}"), format!("{field}.{}", self.detail)),
             None => (field.to_owned(), format!("{field}: {}", self.detail)),
@@ -112,12 +115,13 @@ impl Problem {
     }
 
     /// An error for a value that is not allowed.
-    pub(crate) fn invalid_field(field: &str, reason: impl Into<String>) -> Self {
+    pub fn invalid_field(field: &str, reason: impl Into<String>) -> Self {
         Self::unprocessable("invalid", reason).at(field)
     }
 
     /// Adds one of the errors that `detail` names.
-    pub(crate) fn with_error(mut self, line: Option<u64>, reason: &str) -> Self {
+    #[must_use]
+    pub fn with_error(mut self, line: Option<u64>, reason: &str) -> Self {
         self.parameters.get_or_insert_default().errors.push(InputError {
             line,
             reason: reason.into(),
@@ -127,7 +131,8 @@ impl Problem {
     }
 
     /// Adds an option that may fix the errors. `detail` names its flag.
-    pub(crate) fn with_hint(mut self, hint: &Hint) -> Self {
+    #[must_use]
+    pub fn with_hint(mut self, hint: &Hint) -> Self {
         let option = match hint {
             Hint::Columns(_) => RequestOption::Columns,
             Hint::Sheet => RequestOption::Sheet,
@@ -142,102 +147,120 @@ impl Problem {
     }
 
     /// Adds a cause to the error's words.
-    pub(crate) fn with_cause(self, cause: &str) -> Self {
+    #[must_use]
+    pub fn with_cause(self, cause: &str) -> Self {
         Self { detail: format!("{}; {cause}", self.detail), ..self }
     }
 
     /// The refusal of a request that is carried out without `unless_large`.
-    pub(crate) fn implausible(warnings: &[String]) -> Self {
+    #[must_use]
+    pub fn implausible(warnings: &[String]) -> Self {
         let mut problem = Self::unprocessable("implausible", warnings.join("; "));
         problem.parameters.get_or_insert_default().options.push(RequestOption::UnlessLarge.into());
         problem
     }
 
     /// The error in words.
-    pub(crate) fn detail(&self) -> &str {
+    #[must_use]
+    pub fn detail(&self) -> &str {
         &self.detail
     }
 
     /// Returns true if a later try may succeed.
-    pub(crate) const fn is_passing(&self) -> bool {
+    #[must_use]
+    pub const fn is_passing(&self) -> bool {
         self.status == StatusCode::SERVICE_UNAVAILABLE.as_u16()
     }
 
     /// Returns true if nothing was begun, because no leader could be reached.
-    pub(crate) const fn is_not_begun(&self) -> bool {
+    #[must_use]
+    pub const fn is_not_begun(&self) -> bool {
         self.not_begun
     }
 
     /// Returns true if the request may have been carried out, or may still be.
-    pub(crate) const fn is_unknown(&self) -> bool {
+    #[must_use]
+    pub const fn is_unknown(&self) -> bool {
         self.status == StatusCode::SERVICE_UNAVAILABLE.as_u16() && !self.not_begun
     }
 
     /// An error for a request that cannot be done now and certainly was not.
-    pub(crate) fn not_begun(detail: String) -> Self {
+    #[must_use]
+    pub fn not_begun(detail: String) -> Self {
         Self { not_begun: true, ..Self::unavailable(detail) }
     }
 
-    pub(crate) fn bad_request(detail: impl Into<String>) -> Self {
+    pub fn bad_request(detail: impl Into<String>) -> Self {
         let title = "The request cannot be understood";
         Self::new(StatusCode::BAD_REQUEST, "bad_request", title, detail.into())
     }
 
-    pub(crate) fn unauthorised() -> Self {
+    #[must_use]
+    pub fn unauthorised() -> Self {
         let detail = "send a token of this cluster: `Authorization: Bearer …`".into();
         Self::new(StatusCode::UNAUTHORIZED, "unauthorised", "No valid token", detail)
     }
 
-    pub(crate) fn wrong_login() -> Self {
+    #[must_use]
+    pub fn wrong_login() -> Self {
         let detail = "the name or the password is wrong".into();
         Self::new(StatusCode::UNAUTHORIZED, "wrong_login", "No valid login", detail)
     }
 
-    pub(crate) fn code_required(detail: &str) -> Self {
+    #[must_use]
+    pub fn code_required(detail: &str) -> Self {
         Self::new(StatusCode::UNAUTHORIZED, "code_required", "No valid code", detail.into())
     }
 
-    pub(crate) fn throttled(detail: String) -> Self {
+    #[must_use]
+    pub fn throttled(detail: String) -> Self {
         Self::new(StatusCode::TOO_MANY_REQUESTS, "throttled", "Too many attempts", detail)
     }
 
-    pub(crate) fn forbidden(detail: String) -> Self {
+    #[must_use]
+    pub fn forbidden(detail: String) -> Self {
         Self::new(StatusCode::FORBIDDEN, "forbidden", "The token lacks the scope", detail)
     }
 
-    pub(crate) fn missing(detail: String) -> Self {
+    #[must_use]
+    pub fn missing(detail: String) -> Self {
         Self::new(StatusCode::NOT_FOUND, "not_found", "There is no such thing", detail)
     }
 
-    pub(crate) fn timeout(detail: &str) -> Self {
+    #[must_use]
+    pub fn timeout(detail: &str) -> Self {
         let title = "The request took too long";
         Self::new(StatusCode::REQUEST_TIMEOUT, "timeout", title, detail.into())
     }
 
-    pub(crate) fn conflict(kind: &'static str, detail: String) -> Self {
+    #[must_use]
+    pub fn conflict(kind: &'static str, detail: String) -> Self {
         Self::new(StatusCode::CONFLICT, kind, "It cannot be done as things are", detail)
     }
 
-    pub(crate) fn too_large(detail: String) -> Self {
+    #[must_use]
+    pub fn too_large(detail: String) -> Self {
         Self::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", "The request is too large", detail)
     }
 
-    pub(crate) fn unprocessable(kind: &'static str, detail: impl Into<String>) -> Self {
+    pub fn unprocessable(kind: &'static str, detail: impl Into<String>) -> Self {
         let title = "The request is understood and wrong";
         Self::new(StatusCode::UNPROCESSABLE_ENTITY, kind, title, detail.into())
     }
 
-    pub(crate) fn key_reused() -> Self {
+    #[must_use]
+    pub fn key_reused() -> Self {
         let reason = "this Idempotency-Key was used with another request in the last 24 hours";
         Self::unprocessable("idempotency_key_reused", reason)
     }
 
-    pub(crate) fn unavailable(detail: String) -> Self {
+    #[must_use]
+    pub fn unavailable(detail: String) -> Self {
         let title = "The cluster does not agree right now";
         Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", title, detail)
     }
 
-    pub(crate) fn internal(detail: String) -> Self {
+    pub fn internal(detail: String) -> Self {
         tracing::error!(detail, request_id = request_id::current(), "a request failed");
         let title = "This node failed";
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, "internal", title, detail)
@@ -286,11 +309,15 @@ impl IntoResponse for Problem {
     }
 }
 
-pub(crate) async fn not_found(uri: axum::http::Uri) -> Problem {
+/// The problem of a path without a route.
+#[must_use]
+pub fn not_found(uri: &axum::http::Uri) -> Problem {
     Problem::missing(format!("there is nothing at {}; see /openapi.json", uri.path()))
 }
 
-pub(crate) async fn method_not_allowed(method: axum::http::Method) -> Problem {
+/// The problem of a method that its path does not have.
+#[must_use]
+pub fn method_not_allowed(method: &axum::http::Method) -> Problem {
     let status = StatusCode::METHOD_NOT_ALLOWED;
     let detail = format!("{method} is not allowed here; see /openapi.json");
     Problem::new(status, "method_not_allowed", "The method is not allowed", detail)

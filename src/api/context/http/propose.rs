@@ -1,5 +1,7 @@
 //! Requests that the state decides: proposed once, answered once.
 
+use std::time::Duration;
+
 use axum::http::{HeaderMap, HeaderValue};
 use cluster::Role;
 use state::command::reply::{Lacking, RequestOutcome, RequestRejection};
@@ -14,10 +16,14 @@ use crate::{AdminApi, Problem};
 use connectors::key;
 use node::escrow::Requester;
 
+/// How often a step without a response is proposed, and the pause before the next try. A leader may be elected meanwhile.
+const TRIES: u32 = 6;
+const PAUSE: Duration = Duration::from_millis(500);
+
 impl AdminApi {
     /// Sends a request to the cluster. With an `Idempotency-Key`, the first response is repeated for 24 hours, with the
     /// log index of the first time. `body` is the content of the request.
-    pub(crate) async fn submit(
+    pub async fn submit(
         &self,
         headers: &HeaderMap,
         body: &[u8],
@@ -31,7 +37,7 @@ impl AdminApi {
     }
 
     /// Like [`submit`](Self::submit), for a known sender. Returns the log indices of this time and of the first one.
-    pub(crate) async fn submit_as(
+    pub async fn submit_as(
         &self,
         Requester { idempotency, token }: Requester<'_>,
         request: ApiRequest,
@@ -55,7 +61,7 @@ impl AdminApi {
 impl AdminApi {
     /// Makes a change that has no result. With an `Idempotency-Key` it is made only once. `content` identifies the
     /// request, by its path and content.
-    pub(crate) async fn change_once(
+    pub async fn change_once(
         &self,
         headers: &HeaderMap,
         content: &[&[u8]],
@@ -65,7 +71,7 @@ impl AdminApi {
     }
 
     /// Like [`change_once`](Self::change_once). Returns the id of the change that the command began, if it began one.
-    pub(crate) async fn change_with_undo(
+    pub async fn change_with_undo(
         &self,
         headers: &HeaderMap,
         content: &[&[u8]],
@@ -85,7 +91,7 @@ impl AdminApi {
 
     /// Runs an operation on the cluster itself, which is no command. With an `Idempotency-Key`, a success is not
     /// repeated. A failed operation may be tried again.
-    pub(crate) async fn done_once(
+    pub async fn done_once(
         &self,
         headers: &HeaderMap,
         content: &[&[u8]],
@@ -116,14 +122,14 @@ impl AdminApi {
 
 /// A redrive in pieces. Under an `Idempotency-Key`, each piece has a key of its own, and so has the end. If the request
 /// is repeated, finished pieces count with their old results, and the rest is done unless the end was reached.
-pub(crate) struct RedriveChunks<'a> {
+pub struct RedriveChunks<'a> {
     topic: &'a str,
     under: Option<(Key, Key)>,
     next: u64,
     /// How many messages the pieces affected.
-    pub(crate) count: u64,
+    pub count: u64,
     /// True if all pieces were finished by an earlier request.
-    pub(crate) ended: bool,
+    pub ended: bool,
 }
 
 impl RedriveChunks<'_> {
@@ -139,7 +145,7 @@ impl RedriveChunks<'_> {
     }
 
     /// Takes the key for a piece, and moves on to the next one.
-    pub(crate) fn take(&mut self) -> Option<(Key, Key)> {
+    pub fn take(&mut self) -> Option<(Key, Key)> {
         let taken = self.key();
         self.next += 1;
         taken
@@ -148,7 +154,7 @@ impl RedriveChunks<'_> {
 
 impl AdminApi {
     /// Finds the pieces that were already done under this key.
-    pub(crate) async fn chunks<'a>(
+    pub async fn chunks<'a>(
         &self,
         topic: &'a str,
         under: Option<(Key, Key)>,
@@ -181,7 +187,7 @@ impl AdminApi {
     }
 
     /// Records that there are no more pieces. Returns how many messages they affected.
-    pub(crate) async fn end(&self, chunks: RedriveChunks<'_>) -> Result<u64, Problem> {
+    pub async fn end(&self, chunks: RedriveChunks<'_>) -> Result<u64, Problem> {
         if let Some(idempotency) = chunks.idempotency_hashes()
             && !chunks.ended
         {
@@ -198,14 +204,14 @@ impl AdminApi {
 }
 
 /// The sender of a request with this content.
-pub(crate) fn requester<'a>(headers: &'a HeaderMap, body: &[u8]) -> Result<Requester<'a>, Problem> {
+pub fn requester<'a>(headers: &'a HeaderMap, body: &[u8]) -> Result<Requester<'a>, Problem> {
     let token = headers.get(access::ASKER).and_then(|name| str::from_utf8(name.as_bytes()).ok());
     Ok(Requester { idempotency: idempotency(headers, body)?, token })
 }
 
 /// Hashes of the client's key and of the content that was sent with it. A key belongs to a token's name, not to its
 /// secret, so the secret can be rotated between two tries.
-pub(crate) fn idempotency(headers: &HeaderMap, body: &[u8]) -> Result<Option<(Key, Key)>, Problem> {
+pub fn idempotency(headers: &HeaderMap, body: &[u8]) -> Result<Option<(Key, Key)>, Problem> {
     let Some(value) = headers.get("idempotency-key") else { return Ok(None) };
     let text = value.to_str().ok().filter(|text| (1..=NAME_LEN_MAX).contains(&text.len()));
     let text = text.ok_or_else(|| {
@@ -217,7 +223,8 @@ pub(crate) fn idempotency(headers: &HeaderMap, body: &[u8]) -> Result<Option<(Ke
 }
 
 /// Adds the topic and the operation: one key may be sent with the same body to another topic, which is another request.
-pub(crate) fn of_topic((own, sent): (Key, Key), topic: &str, verb: &str) -> (Key, Key) {
+#[must_use]
+pub fn of_topic((own, sent): (Key, Key), topic: &str, verb: &str) -> (Key, Key) {
     (own, key(&[&sent[..], verb.as_bytes(), b"\0", topic.as_bytes()].concat()))
 }
 
@@ -252,8 +259,22 @@ impl From<RequestRejection> for Problem {
     }
 }
 
-pub(crate) fn lack(lack: &Lacking) -> String {
+#[must_use]
+pub fn lack(lack: &Lacking) -> String {
     let Lacking { sku, requested, available, .. } = lack;
     let place = lack.location.as_ref().map(|place| format!(" at {place:?}")).unwrap_or_default();
     format!("{requested} of {sku:?} wanted, {available} available{place}")
+}
+
+/// Repeats a request while the cluster does not agree. No step of a change counts twice.
+pub async fn patiently<T, F: Future<Output = Result<T, Problem>>>(
+    request: impl Fn() -> F,
+) -> Result<T, Problem> {
+    for tries in 1..TRIES {
+        match request().await {
+            Err(problem) if problem.is_passing() => tokio::time::sleep(PAUSE * tries).await,
+            outcome => return outcome,
+        }
+    }
+    request().await
 }

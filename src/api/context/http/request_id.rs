@@ -7,14 +7,14 @@ use axum::http::{HeaderName, HeaderValue};
 use axum::response::Response;
 use futures::TryFutureExt as _;
 
-pub(crate) const HEADER: &str = "request-id";
+pub const HEADER: &str = "request-id";
 
 tokio::task_local! {
     static CURRENT: u64;
 }
 
 /// Gives a request an id while it is handled, and adds the id to its response.
-pub(crate) fn identified<E>(
+pub fn identified<E>(
     handler: impl Future<Output = Result<Response, E>>,
 ) -> impl Future<Output = Result<Response, E>> {
     // A random start keeps the ids of nodes and restarts apart.

@@ -20,15 +20,15 @@ use schema::changes::CHANGE_KEY;
 type NamedSchemas = Vec<(String, RefOr<Schema>)>;
 
 /// A handler, and the functions that `#[utoipa::path]` generates for it.
-pub(crate) struct Route {
+pub struct Route {
     /// `None` if the route needs no token.
-    pub(crate) scope: Option<Scope>,
-    pub(crate) handler: fn(Request, AdminApi) -> BoxFuture<'static, Response>,
-    pub(crate) path: fn() -> String,
-    pub(crate) methods: fn() -> Vec<HttpMethod>,
-    pub(crate) operation: fn() -> Operation,
-    pub(crate) tags: fn() -> Vec<&'static str>,
-    pub(crate) schemas: fn(&mut NamedSchemas),
+    pub scope: Option<Scope>,
+    pub handler: fn(Request, AdminApi) -> BoxFuture<'static, Response>,
+    pub path: fn() -> String,
+    pub methods: fn() -> Vec<HttpMethod>,
+    pub operation: fn() -> Operation,
+    pub tags: fn() -> Vec<&'static str>,
+    pub schemas: fn(&mut NamedSchemas),
 }
 
 impl Handler<(), AdminApi> for &'static Route {
@@ -50,7 +50,10 @@ impl Handler<(), AdminApi> for &'static Route {
 
 impl Route {
     /// The route with its description, for `OpenApiRouter::routes`.
-    pub(crate) fn described(&'static self) -> UtoipaMethodRouter<AdminApi> {
+    ///
+    /// # Panics
+    /// If the operation has no method.
+    pub fn described(&'static self) -> UtoipaMethodRouter<AdminApi> {
         let (methods, mut operation) = ((self.methods)(), (self.operation)());
         for tag in (self.tags)() {
             operation.tags.get_or_insert_default().push(tag.into());
@@ -64,6 +67,7 @@ impl Route {
 }
 
 /// A table of handlers by the scope that they need: `routes! { Read: get, list; Write: skus::put; }`. `Open` needs no token.
+#[macro_export]
 macro_rules! routes {
     (@scope Open) => { None };
     (@scope $scope:ident) => { Some(config::Scope::$scope) };
@@ -79,4 +83,4 @@ macro_rules! routes {
         },)+)+]
     };
 }
-pub(crate) use routes;
+pub use routes;

@@ -6,15 +6,15 @@ use axum::body::Bytes;
 use flate2::Compression;
 use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
-use state::changes::{
-    Change, FeedEvent, FeedSettings, FeedSource, HeldFile, HeldLevels, StockFeed,
-};
+use state::changes::{FeedEvent, FeedSettings, FeedSource, HeldFile, HeldLevels, StockFeed};
 use state::{Data, Key};
 
-use crate::imports::run::Import;
-use crate::imports::stock;
-use crate::{AdminApi, Problem};
+use super::{commit_event, find_feed};
+use crate::run::Import;
+use crate::stock;
 use connectors::key;
+use context::{AdminApi, Problem};
+use inventory::feeds::last_change;
 use runtime::clock::{now_ms, parse_rfc3339, rfc3339};
 use schema::changes::{ImportQuery, Imported, StockImportQuery};
 use schema::feeds::{FeedOutcome, FeedResult};
@@ -27,11 +27,6 @@ pub(super) struct FeedFile {
     pub(super) bytes: Bytes,
     /// When its levels were taken, if its source says so.
     pub(super) counted_at: Option<String>,
-}
-
-pub(crate) fn last_change<'a>(data: &'a Data, feed: &str) -> Option<(u64, &'a Change)> {
-    let mut changes = data.changes.by_id().iter().rev().map(|(id, change)| (*id, change));
-    changes.find(|(_, change)| change.header.feed.as_deref() == Some(feed))
 }
 
 /// Waits until the node has room for a file of the feed.
@@ -100,7 +95,7 @@ pub(super) async fn take(
         Err(problem) => (FeedEvent::Failed(problem.detail().replace('\n', "; ")), Err(problem)),
     };
     if !dry_run {
-        admin.feed_event(&name, event).await?;
+        commit_event(admin, &name, event).await?;
     }
     outcome
 }
@@ -167,7 +162,7 @@ pub(super) async fn accept(
     dry_run: bool,
     token: Option<String>,
 ) -> Result<FeedResult, Problem> {
-    let mut feed = admin.feed(name)?;
+    let mut feed = find_feed(admin, name)?;
     let packed = admin.read().state().data().changes.held_file(name).cloned();
     let Some((held, HeldFile(packed))) = feed.held.take().zip(packed) else {
         return Err(Problem::missing(format!("the feed {name:?} has no file that is held")));
@@ -189,7 +184,7 @@ pub(super) async fn accept(
     )
     .await?;
     if !dry_run {
-        admin.feed_event(name, recorded_event(&imported)).await?;
+        commit_event(admin, name, recorded_event(&imported)).await?;
     }
     Ok(result(if dry_run { FeedOutcome::Previewed } else { FeedOutcome::Booked }, Some(imported)))
 }

@@ -18,25 +18,24 @@ use state::changes::{ChangeStep, FeedEvent, FeedSettings, FeedSource, StockFeed}
 use state::limits::{DAY_MS, HOUR_MS, MINUTE_MS};
 use state::people::{AccessRequest, CredentialId};
 
-use super::changes::token;
-use super::imports::spool;
-use super::{AdminApi, Problem};
-use crate::http::extract::{Json, Path, Query};
-use crate::http::route::{Route, routes};
-pub(crate) use attempts::last_error;
+use crate::spool;
+use context::changes::token;
+use context::http::extract::{Json, Path, Query};
+use context::http::route::{Route, routes};
+use context::{AdminApi, Problem};
 use files::FeedFile;
-pub(crate) use files::last_change;
+use inventory::feeds::{is_late, last_change, last_error};
 use node::webhook::FEEDS;
-use runtime::clock::{now_ms, rfc3339};
+use runtime::clock::rfc3339;
 use schema::OpenEnum;
 use schema::access::TokenDetails;
 use schema::changes::DryRun;
 use schema::feeds::{FeedDefinition, FeedDetails, FeedResult, FeedStatus, MissingLevels};
 use schema::page::ListPage;
 pub use sources::fetch_due;
-pub(crate) use sources::uploaded;
+pub use sources::uploaded;
 
-pub(crate) const ROUTES: &[Route] = routes! {
+pub const ROUTES: &[Route] = routes! {
     Read: list, get;
     Write: send, accept, reject;
     Admin: put, delete;
@@ -46,28 +45,20 @@ pub(crate) const ROUTES: &[Route] = routes! {
 const NAME_LEN_MAX: usize = 64;
 const TEXT_LEN_MAX: usize = 4_096;
 
-impl AdminApi {
-    fn feed(&self, name: &str) -> Result<StockFeed, Problem> {
-        let feed = self.read().state().data().changes.feeds().get(name).cloned();
-        feed.ok_or_else(|| {
-            Problem::missing(format!("there is no feed {name:?}: see the list of feeds"))
-        })
-    }
-
-    async fn feed_event(&self, name: &str, event: FeedEvent) -> Result<(), Problem> {
-        self.step(ChangeStep::Feed(name.into(), event), None).await.map(drop)
-    }
-
-    fn feed_details(&self, name: &str) -> Result<FeedDetails, Problem> {
-        let feed = self.feed(name)?;
-        Ok(details(self.read().state().data(), name, &feed))
-    }
+fn find_feed(admin: &AdminApi, name: &str) -> Result<StockFeed, Problem> {
+    let feed = admin.read().state().data().changes.feeds().get(name).cloned();
+    feed.ok_or_else(|| {
+        Problem::missing(format!("there is no feed {name:?}: see the list of feeds"))
+    })
 }
 
-/// Returns true if no file has come for twice the usual time.
-pub(crate) fn is_late(feed: &StockFeed) -> bool {
-    let last = feed.tried.unwrap_or(feed.since);
-    feed.settings.every_ms.is_some_and(|every| now_ms() > last + 2 * every)
+async fn commit_event(admin: &AdminApi, name: &str, event: FeedEvent) -> Result<(), Problem> {
+    admin.step(ChangeStep::Feed(name.into(), event), None).await.map(drop)
+}
+
+fn feed_details(admin: &AdminApi, name: &str) -> Result<FeedDetails, Problem> {
+    let feed = find_feed(admin, name)?;
+    Ok(details(admin.read().state().data(), name, &feed))
 }
 
 fn details(data: &Data, name: &str, feed: &StockFeed) -> FeedDetails {
@@ -109,7 +100,7 @@ fn details(data: &Data, name: &str, feed: &StockFeed) -> FeedDetails {
         new_secret: false,
         private_redirects: feed.settings.follows_private_redirects,
     };
-    let change = files::last_change(data, name).map(|(id, _)| id);
+    let change = last_change(data, name).map(|(id, _)| id);
     let (name, tried) = (name.into(), feed.tried.map(rfc3339));
     FeedDetails {
         name,
@@ -139,7 +130,7 @@ pub(super) async fn get(
     State(admin): State<AdminApi>,
     Path(name): Path<String>,
 ) -> Result<Json<FeedDetails>, Problem> {
-    admin.feed_details(&name).map(Json)
+    feed_details(&admin, &name).map(Json)
 }
 
 /// Checks all settings but the source.
@@ -198,28 +189,28 @@ pub(super) async fn put(
     admin.check_is_set_up()?;
     let wrong = |reason: String| Problem::unprocessable("invalid", reason);
     let mut upload_path = None;
-    let source = match (&request.url, admin.feed(&name).ok().map(|feed| feed.settings.source)) {
-        (Some(_), Some(source)) if request.url == urls::shown(&source) => source,
-        (Some(url), _) => {
-            outbound::feed::request(url.trim()).map_err(wrong)?;
-            urls::seal(&admin, &name, url.trim()).await?
-        }
-        (None, Some(source)) if source.accepts_uploads() && !request.new_secret => source,
-        (None, _) => {
-            let secret = super::random_id()?.replace('-', "");
-            upload_path = Some(format!("{FEEDS}{name}/{secret}"));
-            FeedSource::Upload(Sha256::digest(secret).into())
-        }
-    };
-    admin
-        .feed_event(&name, FeedEvent::Put(settings(&name, &request, source).map_err(wrong)?))
+    let source =
+        match (&request.url, find_feed(&admin, &name).ok().map(|feed| feed.settings.source)) {
+            (Some(_), Some(source)) if request.url == urls::shown(&source) => source,
+            (Some(url), _) => {
+                outbound::feed::request(url.trim()).map_err(wrong)?;
+                urls::seal(&admin, &name, url.trim()).await?
+            }
+            (None, Some(source)) if source.accepts_uploads() && !request.new_secret => source,
+            (None, _) => {
+                let secret = context::random_id()?.replace('-', "");
+                upload_path = Some(format!("{FEEDS}{name}/{secret}"));
+                FeedSource::Upload(Sha256::digest(secret).into())
+            }
+        };
+    commit_event(&admin, &name, FeedEvent::Put(settings(&name, &request, source).map_err(wrong)?))
         .await?;
     if upload_path.is_some() {
         let created = AccessRequest::Created(CredentialId::Feed(name.clone()), None);
         // The address already works, and an error would lose its secret.
-        let _ = crate::access::commit(&admin, Some(&asker.name), created).await;
+        let _ = context::access::commit(&admin, Some(&asker.name), created).await;
     }
-    Ok(Json(FeedDetails { upload_path, ..admin.feed_details(&name)? }))
+    Ok(Json(FeedDetails { upload_path, ..feed_details(&admin, &name)? }))
 }
 
 /// Removes a feed. Its levels stay as they are.
@@ -229,8 +220,8 @@ pub(super) async fn delete(
     State(admin): State<AdminApi>,
     Path(name): Path<String>,
 ) -> Result<Json<FeedDetails>, Problem> {
-    let details = admin.feed_details(&name)?;
-    admin.feed_event(&name, FeedEvent::Remove).await?;
+    let details = feed_details(&admin, &name)?;
+    commit_event(&admin, &name, FeedEvent::Remove).await?;
     Ok(Json(FeedDetails { status: "removed".into(), trouble: None, ..details }))
 }
 
@@ -246,7 +237,7 @@ pub(super) async fn send(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Json<FeedResult>, Problem> {
-    let feed = admin.feed(&name)?;
+    let feed = find_feed(&admin, &name)?;
     let import = files::import(&admin, &name, &feed, dry_run, token(&headers)?).await?;
     let bytes = spool::upload(&admin.config, body).await?;
     let is_fetched = bytes.is_empty() && urls::shown(&feed.settings.source).is_some();
@@ -282,7 +273,7 @@ pub(super) async fn reject(
     State(admin): State<AdminApi>,
     Path(name): Path<String>,
 ) -> Result<Json<FeedDetails>, Problem> {
-    admin.feed(&name)?;
-    admin.feed_event(&name, FeedEvent::Rejected).await?;
-    admin.feed_details(&name).map(Json)
+    find_feed(&admin, &name)?;
+    commit_event(&admin, &name, FeedEvent::Rejected).await?;
+    feed_details(&admin, &name).map(Json)
 }

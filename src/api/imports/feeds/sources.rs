@@ -11,12 +11,12 @@ use state::changes::{FeedSettings, FeedSource, StockFeed};
 use state::limits::{CHANGE_KEEP_MS, DAY_MS, MINUTE_MS};
 use state::people::CredentialId;
 use subtle::ConstantTimeEq as _;
-use tokio::sync::watch;
 
 use super::files::{self, FeedFile};
-use super::{attempts, urls};
-use crate::imports::spool;
-use crate::{AdminApi, Api, Problem};
+use super::{attempts, find_feed, urls};
+use crate::spool;
+use context::{AdminApi, Problem};
+use inventory::feeds::ATTEMPT_MS_MAX;
 use node::listen::ClientBody;
 use node::webhook::FEEDS;
 use runtime::clock::{now_ms, rfc3339};
@@ -33,7 +33,7 @@ const RETRY_MS: u64 = 5 * MINUTE_MS;
 const FETCH_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Takes the files that are sent to `/feeds/{name}/{secret}`. The sender hears of its file, and nothing of the ledger.
-pub(crate) async fn uploaded(admin: AdminApi, request: Request<ClientBody>) -> (StatusCode, Value) {
+pub async fn uploaded(admin: AdminApi, request: Request<ClientBody>) -> (StatusCode, Value) {
     Box::pin(take_upload(&admin, request)).await.unwrap_or_else(|problem| {
         let error = json!({ "error": problem.detail() });
         (problem.into_response().status(), error)
@@ -51,7 +51,7 @@ async fn take_upload(
         FeedSource::Upload(expected) => expected.ct_eq(Sha256::digest(secret).as_slice()).into(),
         FeedSource::Url(_) | FeedSource::SealedUrl { .. } => false,
     };
-    let feed = admin.feed(name).ok().filter(is_right);
+    let feed = find_feed(admin, name).ok().filter(is_right);
     let feed = feed.ok_or_else(|| Problem::missing("there is no feed with this address".into()))?;
     Caller::prove(&head.extensions);
     admin.access.uses.record(CredentialId::Feed(name.into()));
@@ -67,7 +67,7 @@ async fn take_upload(
     let received = spool::upload(&admin.config, body).await;
     if let Ok(bytes) = &received {
         let upload = Some(connectors::key(bytes));
-        if !attempts::may_begin(admin, &admin.feed(name)?, upload) {
+        if !attempts::may_begin(admin, &find_feed(admin, name)?, upload) {
             let reason =
                 "an earlier attempt to read this file has not ended; send it later, or split it";
             return Err(Problem::not_begun(reason.into()));
@@ -129,7 +129,7 @@ fn due(admin: &AdminApi) -> Option<(String, StockFeed)> {
         }
         let pause = if feed.error.is_some() { every.min(RETRY_MS) } else { every };
         let tried = if data.owes_file(feed) { None } else { feed.tried };
-        let retry = feed.attempts.map_or(0, |open| open.began + attempts::ATTEMPT_MS_MAX);
+        let retry = feed.attempts.map_or(0, |open| open.began + ATTEMPT_MS_MAX);
         let at = tried.map_or(0, |tried| tried + pause).max(retry);
         (at <= now_ms() && attempts::may_begin(admin, feed, None)).then_some(at)
     };
@@ -138,11 +138,11 @@ fn due(admin: &AdminApi) -> Option<(String, StockFeed)> {
     due.min_by_key(|(at, ..)| *at).map(|(_, name, feed)| (name.clone(), feed.clone()))
 }
 
-/// Fetches the files that are due, one at a time, while this node leads.
-pub async fn fetch_due(api: watch::Receiver<Api>) {
+/// Fetches the files that are due, one at a time, while this node leads. `newest` returns the API under the current config.
+pub async fn fetch_due(newest: impl Fn() -> AdminApi) {
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        let admin = api.borrow().admin.clone();
+        let admin = newest();
         if let Err(problem) = Box::pin(urls::upkeep(&admin)).await {
             tracing::warn!(why = problem.detail(), "the URL of a feed is not sealed yet");
         }
@@ -153,7 +153,7 @@ pub async fn fetch_due(api: watch::Receiver<Api>) {
         let taken = async {
             let import = files::import(&admin, &name, &feed, false, None).await?;
             // A new leader may only now have applied the attempt of the former one.
-            if admin.feed(&name)? != feed {
+            if find_feed(&admin, &name)? != feed {
                 return Ok(());
             }
             attempts::begin(&admin, &name, None).await?;

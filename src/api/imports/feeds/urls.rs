@@ -3,7 +3,8 @@
 use cluster::Role;
 use state::changes::{FeedEvent, FeedSource};
 
-use crate::{AdminApi, Problem};
+use super::commit_event;
+use context::{AdminApi, Problem};
 
 /// The URL without its secret parts; `None` for a feed that uploads.
 pub(super) fn shown(source: &FeedSource) -> Option<String> {
@@ -52,7 +53,7 @@ pub(super) async fn upkeep(admin: &AdminApi) -> Result<(), Problem> {
         match &feed.settings.source {
             FeedSource::Url(url) if admin.raft.status().role == Role::Leader => {
                 let source = seal(admin, &name, url).await?;
-                admin.feed_event(&name, FeedEvent::Seal(source)).await?;
+                commit_event(admin, &name, FeedEvent::Seal(source)).await?;
             }
             FeedSource::SealedUrl { url, .. } => lacks_key |= !admin.vault.keys.fits(url),
             FeedSource::Url(_) | FeedSource::Upload(_) => {}

@@ -15,11 +15,11 @@ use state::limits::STOCKTAKE_BATCH_MAX;
 
 use super::list::skus_of;
 use super::run::Import;
-use crate::http::extract::{Json, Path, Query, RequestBody};
-use crate::http::route::{Route, routes};
-use crate::http::view;
-use crate::stock::locations::known_locations;
-use crate::{AdminApi, Problem, changes};
+use context::http::extract::{Json, Path, Query, RequestBody};
+use context::http::route::{Route, routes};
+use context::http::view;
+use context::{AdminApi, Problem, changes};
+use inventory::stock::locations::known_locations;
 use schema::changes::{DryRun, ImportQuery, Imported};
 use schema::page::{ListPage, Paging};
 use schema::stocktakes::{
@@ -27,7 +27,7 @@ use schema::stocktakes::{
     StocktakeSummary, StocktakeView,
 };
 
-pub(crate) const ROUTES: &[Route] = routes! {
+pub const ROUTES: &[Route] = routes! {
     Read: list, get;
     Stock: open, count, clear, apply, cancel;
 };

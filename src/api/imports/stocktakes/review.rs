@@ -10,9 +10,9 @@ use state::changes::{ChangeRows, ChangeStep};
 use state::{Data, Id, Millis};
 
 use super::{find, invalid};
-use crate::Problem;
-use crate::http::view::count;
-use crate::imports::chunks::{Chunks, Lined, Plan, PlannedLevel, PlannedRows};
+use crate::chunks::{Chunks, Lined, Plan, PlannedLevel, PlannedRows};
+use context::Problem;
+use context::http::view::count;
 use node::replica::Frozen;
 use node::replica::history::History;
 use runtime::clock::rfc3339;

@@ -1,25 +1,20 @@
 //! `/v1/changes`: the changes of the last 90 days, and their undo. `preview` says what one would do.
 
-mod actions;
-pub(super) mod history;
-pub(super) mod live;
-pub(super) mod operations;
-pub(super) mod preview;
+pub mod preview;
 
 use axum::Extension;
 use axum::extract::State;
 use axum::http::HeaderMap;
-use futures::future::BoxFuture;
 use state::changes::{Change, ChangeKind, ChangeStep, Permanence};
 use state::limits::CHANGE_KEEP_MS;
-use state::{Command, Data, Reply};
+use state::{Command, Data};
 
-use super::{AdminApi, Problem};
-use crate::http::extract::{Json, Path, Query};
-use crate::http::propose::requester;
-use crate::http::route::{Route, routes};
-use crate::http::view;
 use crate::stock::documents::transit::may_return_units;
+use context::changes::{hashed, token};
+use context::http::extract::{Json, Path, Query};
+use context::http::route::{Route, routes};
+use context::http::view;
+use context::{AdminApi, Problem};
 use runtime::clock::{now_ms, rfc3339};
 use schema::access::{TokenDetails, TokenScope};
 use schema::changes::{
@@ -28,16 +23,16 @@ use schema::changes::{
 use schema::errors::decode_each;
 use schema::page::{ListPage, Paging};
 
-pub(crate) const ROUTES: &[Route] = routes! {
+pub const ROUTES: &[Route] = routes! {
     Read: list, get;
     Stock: undo;
-    Write: live::live;
 };
 
 /// How long a change may get no piece before it counts as broken off.
 const RUNNING_MS: u64 = 30_000;
 
-pub(super) const fn change_type(kind: ChangeKind) -> ChangeType {
+#[must_use]
+pub const fn change_type(kind: ChangeKind) -> ChangeType {
     match kind {
         ChangeKind::Levels => ChangeType::Levels,
         ChangeKind::Movements => ChangeType::Movements,
@@ -66,54 +61,14 @@ const fn no_undo(permanence: Option<Permanence>) -> NoUndo {
     }
 }
 
-/// The name of a request's token.
-pub(super) fn token(headers: &HeaderMap) -> Result<Option<String>, Problem> {
-    Ok(requester(headers, &[])?.token.map(Into::into))
-}
-
-/// Returns a reply, unless it refuses its command.
-pub(super) fn rejection(reply: Reply) -> Result<Reply, Problem> {
-    match reply {
-        Reply::Rejected(reason) => Err(Problem::unprocessable("rejected", reason)),
-        Reply::Superseded { version } => {
-            let reason =
-                format!("the policies are those of version {version} by now: read them again");
-            Err(Problem::conflict("superseded", reason))
-        }
-        reply => Ok(reply),
-    }
-}
-
-impl AdminApi {
-    /// Commits a step, and waits until this node has applied it.
-    pub(super) async fn step(
-        &self,
-        step: ChangeStep,
-        token: Option<String>,
-    ) -> Result<Reply, Problem> {
-        self.commit(&Command::Change { step, token }).await
-    }
-
-    /// The same for a whole command.
-    pub(super) fn commit<'a>(
-        &'a self,
-        command: &'a Command,
-    ) -> BoxFuture<'a, Result<Reply, Problem>> {
-        Box::pin(async move {
-            let (index, reply) = self.propose(command).await?;
-            self.caught_up(index).await?;
-            self.observe_change(index);
-            rejection(reply)
-        })
-    }
-}
-
 /// Returns true if a change lacks rows, and no more are coming.
-pub(super) fn is_broken_off(change: &Change) -> bool {
+#[must_use]
+pub fn is_broken_off(change: &Change) -> bool {
     change.undo.is_none() && !change.is_finished() && now_ms() >= change.touched + RUNNING_MS
 }
 
-pub(super) fn details(id: u64, change: &Change) -> ChangeDetails {
+#[must_use]
+pub fn details(id: u64, change: &Change) -> ChangeDetails {
     let status = match &change.undo {
         Some(_) if change.chunks > 0 => ChangeStatus::Undoing,
         Some(_) => ChangeStatus::Undone,
@@ -167,7 +122,7 @@ pub(crate) fn find(data: &Data, id: &str, token: Option<&str>) -> Result<ChangeD
     let found = if id == "last" {
         changes.iter().rfind(|(_, change)| !is_idle(change) && !is_single(change))
     } else if let Some(key) = id.strip_prefix("key:") {
-        data.changes.of_action(&actions::hashed(token, key))
+        data.changes.of_action(&hashed(token, key))
     } else {
         by_number()
     };
@@ -257,7 +212,7 @@ pub(super) async fn undo(
     let is_rehearsed = dry_run || may_return || has_master(admin.read().state());
     if !repeated && is_rehearsed {
         let command = Command::Change { step: ChangeStep::Undo(id), token: token.clone() };
-        let rehearsed = admin.rehearse(move |rehearsal| {
+        let rehearsed = preview::rehearse(&admin, move |rehearsal| {
             rehearsal.apply(command)?;
             let preview = rehearsal.preview();
             if may_return {

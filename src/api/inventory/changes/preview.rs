@@ -11,13 +11,13 @@ use state::listing::ListingKey;
 use state::stock::Stock;
 use state::{Command, Data, Id, Reply, Stamp, State};
 
-use super::rejection;
-use crate::http::view::{count, nearest};
-use crate::imports::details;
+use crate::stock::details;
 use crate::stock::documents::transit::RehearsedChange;
 use crate::stock::location_kinds::master_warning;
-use crate::wording::{counted, part_of, signed};
-use crate::{AdminApi, Problem};
+use context::changes::rejection;
+use context::http::view::{count, nearest};
+use context::wording::{counted, part_of, signed};
+use context::{AdminApi, Problem};
 use node::replica::history::History;
 use runtime::clock::now_ms;
 use runtime::text::grouped;
@@ -26,7 +26,7 @@ use schema::changes::{
 };
 
 /// New names, and differences, that a preview lists.
-pub(super) const LISTED_MAX: usize = 10;
+pub const LISTED_MAX: usize = 10;
 /// SKUs that are examined for new policies.
 const SAMPLE_MAX: usize = 100_000;
 /// Units from which the loss of half of the stock is large, and from which ten times the stock is.
@@ -44,62 +44,63 @@ pub(crate) const fn is_large_increase(up: i64, units: i64) -> bool {
 }
 
 /// A copy of the state, to try commands on.
-pub(crate) struct Rehearsal {
+pub struct Rehearsal {
     before: Data,
     state: State,
     stamp: Stamp,
     /// The history up to the log index `index`, at which the copy was made.
-    pub(crate) history: History,
-    pub(crate) index: u64,
+    pub history: History,
+    pub index: u64,
     /// How many differences the preview lists. At least 1.
-    pub(crate) differences: usize,
+    pub differences: usize,
 }
 
-impl AdminApi {
-    /// Runs work on a copy of the state, on a thread of its own.
-    pub(crate) async fn rehearse<T: Send + 'static>(
-        &self,
-        work: impl FnOnce(&mut Rehearsal) -> Result<T, Problem> + Send + 'static,
-    ) -> Result<T, Problem> {
-        let replica = Arc::clone(&self.replica);
-        let rehearsed = self.read_state(move |_, _| {
-            let (mut state, index, history) = {
-                let replica = node::replica::read(&replica);
-                (replica.state().clone(), replica.index(), replica.history())
-            };
-            // What the passing of time does is no part of the change.
-            let stamp = Stamp { index: index + 1, now: now_ms() };
-            state.apply(stamp, Command::Tick);
-            let (before, differences) = (state.data().clone(), LISTED_MAX);
-            work(&mut Rehearsal { before, state, stamp, history, index, differences })
-        });
-        rehearsed.await
-    }
+/// Runs work on a copy of the state, on a thread of its own.
+pub async fn rehearse<T: Send + 'static>(
+    admin: &AdminApi,
+    work: impl FnOnce(&mut Rehearsal) -> Result<T, Problem> + Send + 'static,
+) -> Result<T, Problem> {
+    let replica = Arc::clone(&admin.replica);
+    let rehearsed = admin.read_state(move |_, _| {
+        let (mut state, index, history) = {
+            let replica = node::replica::read(&replica);
+            (replica.state().clone(), replica.index(), replica.history())
+        };
+        // What the passing of time does is no part of the change.
+        let stamp = Stamp { index: index + 1, now: now_ms() };
+        state.apply(stamp, Command::Tick);
+        let (before, differences) = (state.data().clone(), LISTED_MAX);
+        work(&mut Rehearsal { before, state, stamp, history, index, differences })
+    });
+    rehearsed.await
 }
 
 impl Rehearsal {
     /// The copy as it is now.
-    pub(crate) fn data(&self) -> &Data {
+    #[must_use]
+    pub fn data(&self) -> &Data {
         self.state.data()
     }
 
-    pub(crate) const fn state(&self) -> &State {
+    #[must_use]
+    pub const fn state(&self) -> &State {
         &self.state
     }
 
-    pub(crate) fn apply(&mut self, command: Command) -> Result<Reply, Problem> {
+    pub fn apply(&mut self, command: Command) -> Result<Reply, Problem> {
         self.stamp.index += 1;
         rejection(self.state.apply(self.stamp, command).0)
     }
 
     /// The effect of the commands so far.
-    pub(crate) fn change(&self) -> RehearsedChange<'_> {
+    #[must_use]
+    pub fn change(&self) -> RehearsedChange<'_> {
         let (before, after) = (&self.before, self.data());
         RehearsedChange { before, after, history: &self.history, skus: changed(before, after) }
     }
 
     /// What the commands so far have done, once the work that they have begun is finished.
-    pub(crate) fn preview(&mut self) -> Preview {
+    pub fn preview(&mut self) -> Preview {
         while self.data().changes.is_undoing() {
             let _ = self.apply(Command::Tick);
         }
@@ -198,7 +199,8 @@ fn targets(data: &Data, sku: &str) -> BTreeMap<(String, String), Option<i64>> {
 }
 
 /// Returns true if so many are a fifth of some things, and more than a chance.
-pub(super) const fn is_many(some: u64, all: u64) -> bool {
+#[must_use]
+pub const fn is_many(some: u64, all: u64) -> bool {
     (some >= 5 || some >= 2 && some == all) && some * 5 >= all
 }
 

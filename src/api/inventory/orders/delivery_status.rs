@@ -8,9 +8,9 @@ use state::listing::Listing;
 use state::{Data, Key};
 use utoipa::ToSchema;
 
-use crate::http::extract::{Json, Path};
-use crate::http::view;
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Path};
+use context::http::view;
+use context::{AdminApi, Problem};
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
 use runtime::clock::rfc3339;

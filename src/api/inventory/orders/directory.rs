@@ -12,15 +12,15 @@ use state::collections::buckets::rank_of;
 use state::order::{Order, OrderId};
 use state::{Millis, Packed};
 
-use crate::Problem;
-use crate::http::view;
 use crate::orders::{numbers, or_unpaid, own_status, stored_skus};
+use context::Problem;
+use context::http::view;
 use node::replica::Frozen;
 use schema::orders::OrderStatus;
 
 /// The times, statuses and words of all orders.
 #[derive(Default)]
-pub(crate) struct OrderDirectory(Mutex<BTreeMap<u128, DirectoryBucket>>);
+pub struct OrderDirectory(Mutex<BTreeMap<u128, DirectoryBucket>>);
 
 #[derive(Default)]
 struct DirectoryBucket {
@@ -105,7 +105,7 @@ pub(crate) struct Candidate<'a> {
 
 impl OrderDirectory {
     /// Reads the buckets that have changed. A search waits for one bucket at most.
-    pub(crate) fn update(&self, frozen: &Frozen) {
+    pub fn update(&self, frozen: &Frozen) {
         for (n, writes, orders) in frozen.data.orders.entries().buckets() {
             self.0.lock().entry(n).or_default().update((frozen.restores, writes), orders);
         }

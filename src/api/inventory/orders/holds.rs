@@ -7,9 +7,9 @@ use state::command::reply::RequestOutcome;
 use state::order::OrderId;
 use state::sync::held::ChannelHold;
 
-use crate::http::extract::{Json, Path, Query};
-use crate::http::view;
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Path, Query};
+use context::http::view;
+use context::{AdminApi, Problem};
 use runtime::clock::rfc3339;
 use schema::checkout::{CheckoutHold, CheckoutHoldLine};
 use schema::cluster::Confirmation;

@@ -1,15 +1,14 @@
 //! `/v1/orders`: the search for orders, their end by hand, and the open orders behind a count.
 
-pub(crate) mod deliveries;
 pub(crate) mod delivery_status;
-pub(crate) mod directory;
+mod details;
+pub mod directory;
 mod holds;
 mod returns;
 pub(crate) mod timeline;
 mod updates;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::HeaderMap;
@@ -21,12 +20,13 @@ use state::messages::OrderStage;
 use state::order::{CloseAs, Order, OrderId, OrderSet};
 use state::{Data, Millis, Packed};
 
-use super::{AdminApi, Problem};
-use crate::http::extract::{Json, Path, Query};
-use crate::http::route::{Route, routes};
-use crate::http::view::{self, each};
 use crate::orders::directory::{Candidate, OrderDirectory, Sought};
 use crate::stock::preorders;
+use context::http::extract::{Json, Path, Query};
+use context::http::route::{Route, routes};
+use context::http::view;
+use context::http::view::each;
+use context::{AdminApi, Problem};
 use node::replica::Frozen;
 use runtime::clock::{now_ms, rfc3339};
 use schema::orders::{
@@ -36,8 +36,8 @@ use schema::orders::{
 use schema::page::{ListPage, Paging};
 use schema::{Named as _, OpenEnum};
 
-pub(crate) const ROUTES: &[Route] = routes! {
-    Read: list, deliveries::order, timeline::get, delivery_status::get, returns::list, holds::list;
+pub const ROUTES: &[Route] = routes! {
+    Read: list, details::order, timeline::get, delivery_status::get, returns::list, holds::list;
     Stock: returns::take;
     Write: close, holds::release;
 };
@@ -51,7 +51,7 @@ const CLOSED_AT_ONCE: usize = 64;
 const PRODUCTS_MAX: usize = 3;
 /// Open orders that are examined for one count, and for all counts of a request. The state is locked meanwhile.
 const COUNTED_MAX: usize = 50;
-pub(super) const COUNTED_TOGETHER_MAX: usize = 1_000;
+pub const COUNTED_TOGETHER_MAX: usize = 1_000;
 
 fn status_of(data: &Data, order_id: &OrderId, order: &Order) -> OrderStatus {
     or_unpaid(own_status(order), data, order_id)
@@ -80,7 +80,7 @@ fn own_status(order: &Order) -> OrderStatus {
 }
 
 /// The value of a word in a table, or the problem that lists the words.
-pub(crate) fn named<T: Copy>(field: &str, word: &str, table: &[(&str, T)]) -> Result<T, Problem> {
+pub fn named<T: Copy>(field: &str, word: &str, table: &[(&str, T)]) -> Result<T, Problem> {
     let found = table.iter().find(|(name, _)| *name == word).map(|(_, value)| *value);
     found.ok_or_else(|| {
         let names: Vec<&str> = table.iter().map(|(name, _)| *name).collect();
@@ -364,9 +364,9 @@ pub(super) async fn list(
         }
     }
     if let Some(sort) = search.filters.sort.clone() {
-        let caches = Arc::clone(&admin.caches);
-        let page = admin
-            .read_state(move |frozen, _| search.sorted(frozen, &caches.orders, &sort, &paging));
+        let directory = admin.local::<OrderDirectory>();
+        let page =
+            admin.read_state(move |frozen, _| search.sorted(frozen, &directory, &sort, &paging));
         return with_waits(&admin, page.await?).await;
     }
     let after = paging.cursor.as_deref().map(str::parse::<u64>).transpose();
@@ -432,7 +432,7 @@ pub(super) async fn close(
 }
 
 /// Closes the open orders of a channel that no other channel can end. Returns the number of those that stay open.
-pub(crate) async fn close_all(
+pub async fn close_all(
     admin: &AdminApi,
     mut headers: HeaderMap,
     channel: &str,
@@ -470,7 +470,7 @@ async fn own_open_orders(admin: &AdminApi, channel: &str) -> Result<Vec<String>,
 
 /// The open orders of a SKU at a location, oldest first; `None` if nothing is committed there. `budget` is the number of
 /// orders that may still be examined.
-pub(super) fn counted(
+pub fn counted(
     state: &state::State,
     sku: &str,
     location: &str,

@@ -9,9 +9,9 @@ use state::order::Order;
 use state::stock::returns::{ReturnTotals, ReturnedGoods};
 
 use super::timeline::named_order;
-use crate::http::extract::{Json, Path};
 use crate::stock::location_kinds::{master, master_warning};
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Path};
+use context::{AdminApi, Problem};
 use schema::orders::{ReturnDetails, ReturnRequest};
 use schema::page::ListPage;
 

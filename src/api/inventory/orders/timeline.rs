@@ -11,10 +11,11 @@ use state::order::{Order, OrderId, OrderSet};
 use state::{Data, Millis};
 
 use super::updates::RecordedSale;
-use crate::http::extract::{Json, Path};
-use crate::http::view;
+use crate::orders;
 use crate::stock::preorders;
-use crate::{AdminApi, Problem, orders};
+use context::http::extract::{Json, Path};
+use context::http::view;
+use context::{AdminApi, Problem};
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
 use runtime::clock::rfc3339;

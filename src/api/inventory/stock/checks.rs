@@ -9,9 +9,9 @@ use state::ledger::MovementKind;
 use super::documents::transit::{Transit, may_be_in_transit};
 use super::locations;
 use crate::changes::preview::{HUGE_INCREASE, is_large_fall, is_large_increase};
-use crate::http::view::nearest;
-use crate::imports::names::spelt_like;
-use crate::{AdminApi, Problem};
+use crate::stock::locations::spelt_like;
+use context::http::view::nearest;
+use context::{AdminApi, Problem};
 use runtime::text::grouped;
 use schema::movements::MovementInput;
 

@@ -7,10 +7,10 @@ use axum::extract::State;
 use state::ledger::{Movement, MovementKind};
 use state::skus::is_of_merge;
 
-use crate::http::calendar::{self, Calendar};
-use crate::http::extract::{Json, Path, Query};
-use crate::http::view;
-use crate::{AdminApi, Problem};
+use context::http::calendar::Calendar;
+use context::http::extract::{Json, Path, Query};
+use context::http::{calendar, view};
+use context::{AdminApi, Problem};
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
 use runtime::clock::now_ms;

@@ -3,11 +3,11 @@
 //! An export has a fingerprint of each filled cell. An import skips the cells that still match, so an old sheet takes back
 //! no later edit.
 
+use sha2::{Digest as _, Sha256};
 use sheets::money_text;
 use state::Data;
 use state::changes::SkuRow;
-
-use super::edits::checksum;
+use state::links::names::{composed, trimmed};
 
 /// The names of the details, in the order of [`cells`].
 pub(crate) const FIELDS: [&str; 6] =
@@ -27,7 +27,7 @@ pub(crate) fn current(data: &Data, sku: &str) -> SkuRow {
 }
 
 /// The details of a row as texts.
-pub(crate) fn cells(row: &SkuRow) -> [Option<String>; 6] {
+pub fn cells(row: &SkuRow) -> [Option<String>; 6] {
     [
         row.description.name.clone(),
         row.description.barcode.clone(),
@@ -36,6 +36,18 @@ pub(crate) fn cells(row: &SkuRow) -> [Option<String>; 6] {
         row.low_at.map(|units| units.to_string()),
         row.is_discontinued.map(|is| String::from(if is { "yes" } else { "no" })),
     ]
+}
+
+/// The checksum of a row of this cluster's export. A row of another cluster, or one that was copied for another level,
+/// does not match it.
+pub fn checksum(data: &Data, sku: &str, location: &str) -> u32 {
+    let cluster = Sha256::new().chain_update(data.identity.id.unwrap_or_default());
+    let hash = cluster
+        .chain_update(&*composed(trimmed(sku)))
+        .chain_update([0])
+        .chain_update(location)
+        .finalize();
+    hash.first_chunk().copied().map_or(0, u32::from_le_bytes)
 }
 
 fn fingerprint(data: &Data, sku: &str, field: &str, cell: &str) -> String {
@@ -63,12 +75,12 @@ fn remove(row: &mut SkuRow, is_known: impl Fn(&str, &str) -> bool) {
 }
 
 /// Removes the details that were not edited since their export. `sku` is the name in the file.
-pub(super) fn remove_exported(data: &Data, row: &mut SkuRow, sku: &str, as_exported: &str) {
+pub fn remove_exported(data: &Data, row: &mut SkuRow, sku: &str, as_exported: &str) {
     remove(row, |field, cell| as_exported.contains(&fingerprint(data, sku, field, cell)));
 }
 
 /// Removes the details that the SKU has already, so that they keep following their shop.
-pub(super) fn remove_current(data: &Data, row: &mut SkuRow) {
+pub fn remove_current(data: &Data, row: &mut SkuRow) {
     let now = cells(&current(data, &row.sku));
     remove(row, |field, cell| {
         FIELDS
@@ -79,7 +91,7 @@ pub(super) fn remove_current(data: &Data, row: &mut SkuRow) {
 }
 
 /// Adds the details of another row of the same SKU. Returns the first field on which they disagree instead.
-pub(super) fn merge(row: &mut SkuRow, other: SkuRow) -> Result<(), &'static str> {
+pub fn merge(row: &mut SkuRow, other: SkuRow) -> Result<(), &'static str> {
     for ((field, one), another) in FIELDS.into_iter().zip(cells(row)).zip(cells(&other)) {
         if one.is_some() && another.is_some() && one != another {
             return Err(field);

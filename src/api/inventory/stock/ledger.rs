@@ -2,10 +2,10 @@
 
 use axum::extract::State;
 
-use crate::http::extract::{Json, Query};
-use crate::http::view;
 use crate::orders::timeline;
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Query};
+use context::http::view;
+use context::{AdminApi, Problem};
 use node::replica::Frozen;
 use node::replica::history::History;
 use schema::movements::{LedgerPage, LedgerQuery};

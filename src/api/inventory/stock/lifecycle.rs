@@ -7,50 +7,49 @@ use state::command::{ApiRequest, SkuSettings};
 use state::skus::{SkuEdit, SkuMerge};
 
 use super::skus;
-use crate::http::extract::{Json, Path, Query};
-use crate::http::view;
-use crate::{AdminApi, Problem};
+use crate::stock::shown;
+use context::http::extract::{Json, Path, Query};
+use context::http::view;
+use context::{AdminApi, Problem};
 use schema::mapping::{KitDetails, MergeRequest, RenameRequest};
 use schema::page::{ListPage, Paging};
 use schema::stock::StockDetails;
 
-impl AdminApi {
-    /// The quantities of the SKU that a text names.
-    fn stock(&self, sku: &str) -> Result<Json<StockDetails>, Problem> {
-        let replica = self.read();
-        let data = replica.state().data();
-        let found = view::stock(data, replica.index(), data.sku_named(sku));
-        found.map(Json).ok_or_else(|| Problem::missing(format!("there is no SKU {sku:?}")))
-    }
+/// The quantities of the SKU that a text names.
+fn details(admin: &AdminApi, sku: &str) -> Result<Json<StockDetails>, Problem> {
+    let replica = admin.read();
+    let data = replica.state().data();
+    let found = shown::stock(data, replica.index(), data.sku_named(sku));
+    found.map(Json).ok_or_else(|| Problem::missing(format!("there is no SKU {sku:?}")))
+}
 
-    async fn merge(
-        &self,
-        headers: &HeaderMap,
-        request: SkuMerge,
-    ) -> Result<Json<StockDetails>, Problem> {
-        self.barrier().await?;
-        self.stock(&request.from).map(drop)?;
-        let (content, into) = (format!("{request:?}"), request.into.clone());
-        match self.submit(headers, content.as_bytes(), ApiRequest::MergeSku(request)).await?.1 {
-            RequestOutcome::Changed(Ok(())) => self.stock(&into),
-            RequestOutcome::Changed(Err(reason)) => Err(Problem::unprocessable("rejected", reason)),
-            other => Err(Problem::internal(format!("unexpected answer {other:?}"))),
-        }
+async fn submit_merge(
+    admin: &AdminApi,
+    headers: &HeaderMap,
+    request: SkuMerge,
+) -> Result<Json<StockDetails>, Problem> {
+    admin.barrier().await?;
+    details(admin, &request.from).map(drop)?;
+    let (content, into) = (format!("{request:?}"), request.into.clone());
+    match admin.submit(headers, content.as_bytes(), ApiRequest::MergeSku(request)).await?.1 {
+        RequestOutcome::Changed(Ok(())) => details(admin, &into),
+        RequestOutcome::Changed(Err(reason)) => Err(Problem::unprocessable("rejected", reason)),
+        other => Err(Problem::internal(format!("unexpected answer {other:?}"))),
     }
+}
 
-    async fn archive(
-        &self,
-        headers: &HeaderMap,
-        sku: &str,
-        is_archived: bool,
-    ) -> Result<Json<StockDetails>, Problem> {
-        self.barrier().await?;
-        let sku = self.stock(sku)?.0.sku;
-        let edit = SkuEdit { is_archived: Some(is_archived), ..SkuEdit::default() };
-        let settings = SkuSettings { edit, ..SkuSettings::default() };
-        self.edit_sku(headers, &sku, settings).await?;
-        self.stock(&sku)
-    }
+async fn set_archived(
+    admin: &AdminApi,
+    headers: &HeaderMap,
+    sku: &str,
+    is_archived: bool,
+) -> Result<Json<StockDetails>, Problem> {
+    admin.barrier().await?;
+    let sku = details(admin, sku)?.0.sku;
+    let edit = SkuEdit { is_archived: Some(is_archived), ..SkuEdit::default() };
+    let settings = SkuSettings { edit, ..SkuSettings::default() };
+    admin.edit_sku(headers, &sku, settings).await?;
+    details(admin, &sku)
 }
 
 /// Renames a SKU.
@@ -68,7 +67,7 @@ pub(crate) async fn rename(
     headers: HeaderMap,
     Json(RenameRequest { to }): Json<RenameRequest>,
 ) -> Result<Json<StockDetails>, Problem> {
-    admin.merge(&headers, SkuMerge { from, into: to, is_rename: true }).await
+    submit_merge(&admin, &headers, SkuMerge { from, into: to, is_rename: true }).await
 }
 
 /// Merges a SKU into another, for good.
@@ -86,7 +85,7 @@ pub(crate) async fn merge(
     headers: HeaderMap,
     Json(MergeRequest { into }): Json<MergeRequest>,
 ) -> Result<Json<StockDetails>, Problem> {
-    admin.merge(&headers, SkuMerge { from, into, is_rename: false }).await
+    submit_merge(&admin, &headers, SkuMerge { from, into, is_rename: false }).await
 }
 
 /// Archives a SKU: its listings go to 0, it cannot be reserved, and lists hide it. Its sales are still recorded.
@@ -99,7 +98,7 @@ pub(crate) async fn archive(
     Path(sku): Path<String>,
     headers: HeaderMap,
 ) -> Result<Json<StockDetails>, Problem> {
-    admin.archive(&headers, &sku, true).await
+    set_archived(&admin, &headers, &sku, true).await
 }
 
 /// Offers an archived SKU again.
@@ -111,7 +110,7 @@ pub(crate) async fn unarchive(
     Path(sku): Path<String>,
     headers: HeaderMap,
 ) -> Result<Json<StockDetails>, Problem> {
-    admin.archive(&headers, &sku, false).await
+    set_archived(&admin, &headers, &sku, false).await
 }
 
 /// The kits with their components, by name.

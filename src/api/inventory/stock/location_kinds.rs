@@ -8,9 +8,9 @@ use state::locations::{LocationKind, Manager};
 use state::{Command, Data};
 
 use super::locations;
-use crate::http::extract::{Json, Path, Query};
-use crate::http::view;
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Path, Query};
+use context::http::view;
+use context::{AdminApi, Problem};
 use runtime::clock::rfc3339;
 use schema::cluster::Confirmation;
 use schema::locations::{

@@ -1,16 +1,22 @@
 //! `/v1/locations`: the order in which locations are used. Also the locations that a channel may sell from.
 
+use sheets::name::folded;
 use std::collections::BTreeSet;
 
 use axum::extract::State;
 use state::channel::Channel;
+use state::channel::Definition;
 use state::limits::{LOCATIONS_MAX, NAME_LEN_MAX};
 use state::links::names::composed;
 use state::{Command, Data};
 
-use crate::http::extract::Json;
-use crate::{AdminApi, Problem};
+use context::http::extract::Json;
+use context::{AdminApi, Problem};
 use schema::stock::Locations;
+
+/// The settings of a definition that name former default places, the latest first. Only release 0.5 added any.
+pub const PREVIOUS_KEYS: [&str; 3] =
+    ["former_location_1", "former_location_2", "former_location_3"];
 
 /// Known locations that an error names.
 const NAMED_MAX: usize = 20;
@@ -47,7 +53,8 @@ pub(crate) async fn put(
 }
 
 /// The locations that have a level, or that a person or a channel names.
-pub(crate) fn known_locations(data: &Data) -> BTreeSet<String> {
+#[must_use]
+pub fn known_locations(data: &Data) -> BTreeSet<String> {
     let stocked = data.stock.iter().flat_map(|(_, stock)| stock.levels.keys());
     let mut locations: BTreeSet<String> = named(data).collect();
     for location in stocked {
@@ -67,7 +74,7 @@ pub(crate) fn named(data: &Data) -> impl Iterator<Item = String> {
 }
 
 /// Refuses a `sells_from` that names a location twice, or one that the ledger does not know.
-pub(crate) async fn check_sum(admin: &AdminApi, sum: &[String]) -> Result<(), Problem> {
+pub async fn check_sum(admin: &AdminApi, sum: &[String]) -> Result<(), Problem> {
     let wrong = |reason: String| Problem::unprocessable("sells_from", reason);
     state::allocation::sums::check_sum(sum).map_err(wrong)?;
     if sum.is_empty() {
@@ -76,7 +83,7 @@ pub(crate) async fn check_sum(admin: &AdminApi, sum: &[String]) -> Result<(), Pr
     admin.barrier().await?;
     let sum = sum.to_vec();
     // A warehouse of an ERP may still be empty.
-    let of_erps = crate::channels::erp::warehouses(admin);
+    let of_erps = crate::erp::warehouses(admin);
     let checked = admin.read_state(move |frozen, _| {
         let mut locations = known_locations(&frozen.data);
         locations.extend(of_erps.values().flatten().map(|at| frozen.data.location_named(at).to_string()));
@@ -87,4 +94,22 @@ pub(crate) async fn check_sum(admin: &AdminApi, sum: &[String]) -> Result<(), Pr
         )))
     });
     checked.await
+}
+
+/// Former default places that were never set to 0. They may hold a merchant's own quantities by now, so a person decides.
+pub fn previous_places(definition: &Definition) -> impl Iterator<Item = &str> {
+    PREVIOUS_KEYS.iter().filter_map(|key| definition.settings.get(*key).map(String::as_str))
+}
+
+/// A name without letter case and punctuation.
+#[must_use]
+pub fn name_key(name: &str) -> String {
+    folded(name).filter(|letter| letter.is_alphanumeric()).collect()
+}
+
+/// A known location that differs from a name at most by letter case and punctuation.
+#[must_use]
+pub fn spelt_like<'a>(existing: &'a BTreeSet<String>, name: &str) -> Option<&'a String> {
+    let own = name_key(name);
+    existing.iter().find(|candidate| !own.is_empty() && name_key(candidate) == own)
 }

@@ -2,23 +2,25 @@
 
 mod checks;
 pub(crate) mod days;
-pub(crate) mod documents;
-pub(crate) mod export;
+pub mod details;
+pub mod documents;
+pub mod export;
 mod ledger;
 pub(crate) mod lifecycle;
-pub(crate) mod location_kinds;
-pub(crate) mod locations;
-pub(crate) mod movements;
-pub(crate) mod off_sale;
+pub mod location_kinds;
+pub mod locations;
+pub mod movements;
+pub mod off_sale;
 pub(crate) mod past;
-pub(crate) mod preorders;
+pub mod preorders;
 pub(crate) mod reorder;
 pub(crate) mod reservations;
-pub(crate) mod sales;
-pub(crate) mod scan;
-pub(crate) mod search;
-pub(crate) mod shortfalls;
-pub(crate) mod skus;
+pub mod sales;
+pub mod scan;
+pub mod search;
+pub mod shortfalls;
+pub mod shown;
+pub mod skus;
 mod totals;
 mod value;
 
@@ -27,18 +29,18 @@ use state::allocation::policy::matches_sku;
 use state::limits::NAME_LEN_MAX;
 use state::{Data, Id};
 
-use super::{AdminApi, Problem};
-use crate::http::extract::{Json, Path, Query};
-use crate::http::route::{Route, routes};
-use crate::http::view;
 use crate::orders::timeline;
+use context::http::extract::{Json, Path, Query};
+use context::http::route::{Route, routes};
+use context::http::view;
+use context::{AdminApi, Problem};
 use node::replica::Frozen;
 use node::replica::history::History;
 use schema::movements::MovementDetails;
 use schema::page::{ListPage, Paging};
 use schema::stock::{Consistency, SkuFilters, StockDetails, StockQuery, UnitsByKind};
 
-pub(crate) const ROUTES: &[Route] = routes! {
+pub const ROUTES: &[Route] = routes! {
     Read: get, list, movements, ledger::list, days::get, reorder::list, export::reorder::export, shortfalls::list,
         preorders::list, locations::get, location_kinds::list, export::export, export::channel::export, skus::get,
         lifecycle::kits, reservations::get, reservations::list, sales::get, value::get, export::value::export;
@@ -76,7 +78,7 @@ pub(super) async fn get(
         admin.read_state(move |frozen, history| past::stock(frozen, history, &sku, at)).await?
     } else {
         let replica = admin.read();
-        let stock = view::stock(replica.state().data(), replica.index(), &sku);
+        let stock = shown::stock(replica.state().data(), replica.index(), &sku);
         stock.map(|mut stock| {
             stock.masters.retain(|at, erp| is_mapped(&admin, replica.state().data(), erp, at));
             with_shortfall_reasons(replica.state(), stock)
@@ -220,7 +222,7 @@ fn page(frozen: &Frozen, filters: &SkuFilters, max: usize) -> ListPage<StockDeta
         found.push(sku);
     }
     let next = next.map(ToString::to_string);
-    let items = found.iter().filter_map(|sku| view::stock(data, frozen.index, sku)).collect();
+    let items = found.iter().filter_map(|sku| shown::stock(data, frozen.index, sku)).collect();
     ListPage { items, next }
 }
 
@@ -228,7 +230,7 @@ fn page(frozen: &Frozen, filters: &SkuFilters, max: usize) -> ListPage<StockDeta
 #[utoipa::path(get, path = "/v1/stock/{sku}/movements", operation_id = "list_movements",
     tag = "stock", params(("sku" = String, Path), Paging),
     responses((status = 200, body = ListPage<MovementDetails>), (status = 404, body = Problem)))]
-pub(super) async fn movements(
+pub async fn movements(
     State(admin): State<AdminApi>,
     Path(sku): Path<String>,
     Query(paging): Query<Paging>,

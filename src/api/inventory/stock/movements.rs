@@ -12,10 +12,11 @@ use state::{Data, MovementOutcome};
 use super::checks::{MovementChecks, ReceivedTransfers, implausible};
 use super::documents::{expected_warning, expecting};
 use super::location_kinds::{count_warning, master, master_warning};
-use crate::http::extract::{Json, Query, RequestBody};
-use crate::http::problem::named_field;
-use crate::{AdminApi, Problem, orders};
+use crate::orders;
 use connectors::key;
+use context::http::extract::{Json, Query, RequestBody};
+use context::http::problem::named_field;
+use context::{AdminApi, Problem};
 use runtime::clock;
 use schema::errors::decode_optional;
 use schema::movements::{
@@ -85,7 +86,7 @@ pub(crate) async fn post(
         movements.clear();
     }
     let (index, outcomes) =
-        admin.record_movements(&headers, &body.0, Movements { atomic, movements }).await?;
+        record_movements(&admin, &headers, &body.0, Movements { atomic, movements }).await?;
     let mut outcomes = outcomes.into_iter();
     let mut became = |wrong: Option<String>| match wrong {
         Some(reason) => MovementOutcome::Rejected(reason),
@@ -111,22 +112,20 @@ pub(crate) async fn post(
     Ok((status, Json(MovementResults { results, index })).into_response())
 }
 
-impl AdminApi {
-    /// Records movements in the cluster, if there are any.
-    async fn record_movements(
-        &self,
-        headers: &HeaderMap,
-        content: &[u8],
-        movements: Movements,
-    ) -> Result<(u64, Vec<MovementOutcome>), Problem> {
-        if movements.movements.is_empty() {
-            return Ok((self.read().index(), Vec::new()));
-        }
-        let request = state::command::ApiRequest::Movements(movements);
-        match self.submit(headers, content, request).await? {
-            (index, RequestOutcome::Movements(outcomes)) => Ok((index, outcomes)),
-            (_, response) => Err(Problem::internal(format!("unexpected answer {response:?}"))),
-        }
+/// Records movements in the cluster, if there are any.
+async fn record_movements(
+    admin: &AdminApi,
+    headers: &HeaderMap,
+    content: &[u8],
+    movements: Movements,
+) -> Result<(u64, Vec<MovementOutcome>), Problem> {
+    if movements.movements.is_empty() {
+        return Ok((admin.read().index(), Vec::new()));
+    }
+    let request = state::command::ApiRequest::Movements(movements);
+    match admin.submit(headers, content, request).await? {
+        (index, RequestOutcome::Movements(outcomes)) => Ok((index, outcomes)),
+        (_, response) => Err(Problem::internal(format!("unexpected answer {response:?}"))),
     }
 }
 
@@ -164,11 +163,7 @@ fn awaited_at(input: &MovementInput, data: &Data) -> Option<state::Id> {
 
 /// Converts a movement to a request for the state, with `main` as the default location. The error says what is
 /// wrong with it.
-pub(crate) fn check(
-    mut input: MovementInput,
-    main: &str,
-    data: &Data,
-) -> Result<MovementRequest, String> {
+pub fn check(mut input: MovementInput, main: &str, data: &Data) -> Result<MovementRequest, String> {
     // The hash below must not depend on the spelling.
     if input.kind.name() == "fulfillment" {
         input.kind = MovementType::Fulfilment.into();

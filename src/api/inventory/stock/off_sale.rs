@@ -63,7 +63,8 @@ fn entries(sku: &str, channel: &str, mut waits: Vec<Wait>) -> Vec<OffSaleUnits> 
 }
 
 /// The missing and withheld units, drafts and undeducted lines of all listings of a SKU on a channel.
-pub(crate) fn of_listings(data: &Data, channel: &str, sku: &str) -> Vec<OffSaleUnits> {
+#[must_use]
+pub fn of_listings(data: &Data, channel: &str, sku: &str) -> Vec<OffSaleUnits> {
     if data.channels.get(channel).is_none_or(|known| known.definition.shows_on_hand())
         || data.is_on_trial(channel)
     {
@@ -103,7 +104,8 @@ pub(crate) fn has_any(data: &Data, sku: &str, stock: &Stock) -> bool {
 }
 
 /// The units of a level that were cancelled as out of stock.
-pub(crate) fn of_level(data: &Data, sku: &str, location: &str) -> Option<OffSaleUnits> {
+#[must_use]
+pub fn of_level(data: &Data, sku: &str, location: &str) -> Option<OffSaleUnits> {
     let units = data.level(sku, location)?.unfound.ceil();
     (units > 0).then(|| OffSaleUnits {
         location: Some(location.into()),
@@ -112,7 +114,8 @@ pub(crate) fn of_level(data: &Data, sku: &str, location: &str) -> Option<OffSale
 }
 
 /// The entries of a channel's most urgent SKUs with waiting units.
-pub(crate) fn of_channel(state: &State, channel: &str) -> Vec<OffSaleUnits> {
+#[must_use]
+pub fn of_channel(state: &State, channel: &str) -> Vec<OffSaleUnits> {
     let mut seen = BTreeSet::new();
     let skus = state.waiting_units(channel).map(|waiting| waiting.listing.sku);
     let holds = state.data().held_lines().filter(|(order, _)| order.channel == channel);
@@ -163,7 +166,7 @@ mod tests {
         assert!(of_level(&data, "MUG", "main").is_none() && !is_listed(&data));
         let stock = Arc::make_mut(data.stock.get_mut("MUG").unwrap());
         stock.levels.entry("main").unfound = Amount::from(2_i64);
-        let shown = crate::http::view::stock(&data, 1, "MUG").unwrap().off_sale.remove(0);
+        let shown = crate::stock::shown::stock(&data, 1, "MUG").unwrap().off_sale.remove(0);
         assert_eq!((shown.place(), shown.units, shown.reason.name()), ("main", 2, "out_of_stock"));
         assert!(is_listed(&data));
     }

@@ -8,8 +8,8 @@ use state::skus::PreviousSku;
 use state::stock::Stock;
 use state::stock::escrow::Quotas;
 
-use crate::Problem;
-use crate::http::view;
+use crate::stock::shown;
+use context::Problem;
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
 use runtime::clock;
@@ -69,7 +69,7 @@ fn within(
         })?;
         index = newest.max(index);
     }
-    Ok(view::stock(&then, index, sku))
+    Ok(shown::stock(&then, index, sku))
 }
 
 /// Undoes the movements after a time. Returns the log index of the newest movement before it, or 0 if there is none.

@@ -10,10 +10,10 @@ use axum::extract::State;
 use state::order::{OrderId, OrderSet};
 use state::{Amount, Data, Id};
 
-use crate::http::extract::{Json, Query};
-use crate::http::view::each;
-use crate::wording::counted;
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Query};
+use context::http::view::each;
+use context::wording::counted;
+use context::{AdminApi, Problem};
 use runtime::clock::rfc3339;
 use schema::orders::OrderSummary;
 use schema::page::{ListPage, Paging};
@@ -23,7 +23,7 @@ use schema::stock::{Preorder, PreorderQueue};
 const PAGE_ORDERS_MAX: usize = 20_000;
 
 /// The ranks of the open orders of those SKUs that have pre-orders and owe units.
-pub(crate) fn open_orders<'a>(
+pub fn open_orders<'a>(
     state: &state::State,
     skus: impl Iterator<Item = &'a str>,
 ) -> BTreeMap<Id, Vec<u64>> {

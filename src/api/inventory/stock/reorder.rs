@@ -7,10 +7,10 @@ use state::{Data, Id};
 
 use super::documents::is_overdue;
 use super::scan::prefetched;
-use crate::http::calendar::{self, Calendar};
-use crate::http::extract::{Json, Query};
-use crate::http::view;
-use crate::{AdminApi, Problem};
+use context::http::calendar::Calendar;
+use context::http::extract::{Json, Query};
+use context::http::{calendar, view};
+use context::{AdminApi, Problem};
 use node::replica::Frozen;
 use node::replica::history::History;
 use runtime::clock::now_ms;

@@ -13,12 +13,10 @@ use state::command::{ApiRequest, Confirm, HoldLine, UnitsToHold};
 use state::limits::NAME_LEN_MAX;
 use state::stock::reservation;
 
-use crate::http::extract::{Json, Path, Query, RequestBody};
-use crate::http::propose;
-use crate::http::view;
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Path, Query, RequestBody};
+use context::http::{propose, view};
+use context::{AdminApi, Problem};
 use node::escrow::{LocalResponse, ReservationChange};
-use node::inbox::InboxError;
 use runtime::clock::rfc3339;
 use schema::page::{ListPage, Paging};
 use schema::reservations::{
@@ -68,7 +66,7 @@ fn check(admin: &AdminApi, request: ReserveRequest) -> Result<UnitsToHold, Probl
     let texts = texts.chain([request.channel.as_ref(), request.reference.as_ref()]).flatten();
     check_lengths(texts)?;
     let ttl_ms = request.ttl_s.saturating_mul(1000);
-    let id = crate::random_id()?;
+    let id = context::random_id()?;
     Ok(UnitsToHold { id, lines, channel: request.channel, ttl_ms, reference: request.reference })
 }
 
@@ -147,12 +145,6 @@ fn shown(local: LocalResponse) -> Result<Json<ReservationDetails>, Problem> {
         LocalResponse::Elsewhere | LocalResponse::Beyond(_) => {
             Err(Problem::internal("nobody was asked".into()))
         }
-    }
-}
-
-impl From<InboxError> for Problem {
-    fn from(busy: InboxError) -> Self {
-        Self::unavailable(busy.to_string())
     }
 }
 

@@ -8,10 +8,10 @@ use parking_lot::Mutex;
 use state::limits::HOUR_MS;
 use state::notices::NoticeEvent;
 
-use crate::attention::notices::is_premature;
-use crate::http::extract::Json;
-use crate::http::view;
-use crate::{AdminApi, Problem};
+use crate::stock::shortfalls::is_premature;
+use context::http::extract::Json;
+use context::http::view;
+use context::{AdminApi, Problem};
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
 use runtime::clock::now_ms;
@@ -36,7 +36,7 @@ struct CachedSales {
 
 /// The sales by their first log index. Committed movements never change, so no sum gets stale.
 #[derive(Default)]
-pub(crate) struct SalesCache(Mutex<BTreeMap<u64, CachedSales>>);
+pub struct SalesCache(Mutex<BTreeMap<u64, CachedSales>>);
 
 impl SalesCache {
     /// Adds the sales of some log entries to `sold`. `read` sums uncached entries, or returns `None` to give up.
@@ -79,13 +79,13 @@ fn add_units(sold: &mut UnitsByChannel, channel: String, units: i64) {
 pub(super) async fn get(State(admin): State<AdminApi>) -> Result<Json<SalesReport>, Problem> {
     let live = admin.clone();
     let read = admin.read_state(move |frozen, history| {
-        report(&live, frozen, history, &live.caches.sales)
+        report(&live, frozen, history, &live.local())
             .map_err(|error| Problem::internal(error.to_string()))
     });
     read.await.map(Json)
 }
 
-pub(crate) fn report(
+pub fn report(
     admin: &AdminApi,
     frozen: &Frozen,
     history: &History,

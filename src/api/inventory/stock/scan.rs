@@ -12,7 +12,7 @@ const BATCH: usize = 64;
 ///
 /// These lie in separate allocations, so a plain pass waits for three cache misses per SKU, one after the other. A short
 /// loop over a batch lets the misses overlap.
-pub(crate) fn prefetched(data: &Data) -> impl Iterator<Item = (&Id, &Stock)> {
+pub fn prefetched(data: &Data) -> impl Iterator<Item = (&Id, &Stock)> {
     let mut rest = data.stock.iter().map(|(sku, stock)| (sku, &**stock));
     let batches = std::iter::from_fn(move || {
         let batch: Vec<_> = rest.by_ref().take(BATCH).collect();

@@ -6,8 +6,9 @@ use state::skus::{SkuOrder, SkuPosition, SkuSearch};
 use state::stock::Stock;
 use state::{Data, Id};
 
-use crate::Problem;
-use crate::http::view;
+use crate::stock::shown;
+use context::Problem;
+use context::http::view;
 use node::replica::Frozen;
 use schema::page::{ListPage, page_size};
 use schema::stock::{SkuFilters, StockCondition, StockDetails};
@@ -16,7 +17,8 @@ use schema::stock::{SkuFilters, StockCondition, StockDetails};
 const LOW_DAYS: i64 = 14_000;
 
 /// May be asked of every SKU. So only `OffSale` unpacks listings, and no page that refreshes itself uses it.
-pub(crate) fn holds(condition: StockCondition, data: &Data, sku: &str) -> bool {
+#[must_use]
+pub fn holds(condition: StockCondition, data: &Data, sku: &str) -> bool {
     let Some(stock) = data.stock.get(sku) else { return false };
     let of_kit = || data.kits.components(sku).and_then(|_| view::quantities(data, sku));
     let available = || data.available_of(sku, stock, None);
@@ -90,7 +92,7 @@ pub(crate) fn page(
         if more { found.last().map(|last| format!("{}:{}", last.rank, last.sku)) } else { None };
     let items = found
         .iter()
-        .filter_map(|position| view::stock(data, frozen.index, &position.sku))
+        .filter_map(|position| shown::stock(data, frozen.index, &position.sku))
         .collect();
     Ok(ListPage { items, next })
 }

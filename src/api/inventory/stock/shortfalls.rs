@@ -6,13 +6,14 @@ use std::ops::Bound;
 
 use axum::extract::State;
 use state::ledger::{Movement, MovementKind};
+use state::notices::{Notice, NoticeEvent};
 use state::order::{LinePlaces, OrderId, OrderLine};
 use state::skus::is_of_merge;
 use state::stock::kits::amount_in;
 use state::{Amount, Data};
 
-use crate::http::extract::{Json, Query};
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Query};
+use context::{AdminApi, Problem};
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
 use runtime::clock::rfc3339;
@@ -70,11 +71,7 @@ fn page(
 }
 
 /// The shortfalls of one SKU, with the orders that wait.
-pub(crate) fn traced(
-    data: &Data,
-    history: &History,
-    sku: &str,
-) -> Result<Vec<Shortfall>, HistoryError> {
+pub fn traced(data: &Data, history: &History, sku: &str) -> Result<Vec<Shortfall>, HistoryError> {
     let mut search = OwedSearch::new(data, sku);
     search.run(history)?;
     Ok(search.found.into_values().collect())
@@ -206,15 +203,16 @@ fn keep_newest(data: &Data, found: &mut Shortfall) {
 }
 
 /// A line of an order, with the ids of both.
-pub(crate) struct RecordedLine<'a> {
-    pub(crate) order: &'a str,
-    pub(crate) id: &'a str,
+pub struct RecordedLine<'a> {
+    pub order: &'a str,
+    pub id: &'a str,
     line: OrderLine,
     places: Option<LinePlaces>,
 }
 
 /// The order line that a movement belongs to: its reference consists of the ids of the order and the line.
-pub(crate) fn order_line<'a>(data: &Data, movement: &'a Movement) -> Option<RecordedLine<'a>> {
+#[must_use]
+pub fn order_line<'a>(data: &Data, movement: &'a Movement) -> Option<RecordedLine<'a>> {
     let (channel, reference) = (movement.channel.as_ref()?, movement.reference.as_deref()?);
     // Either id may contain a slash.
     reference.match_indices('/').find_map(|(at, slash)| {
@@ -228,4 +226,11 @@ pub(crate) fn order_line<'a>(data: &Data, movement: &'a Movement) -> Option<Reco
             places: stored_order.places.remove(id),
         })
     })
+}
+
+/// Returns true for the notice of a shortfall whose SKU still awaits its first count.
+#[must_use]
+pub fn is_premature(admin: &AdminApi, notice: &Notice) -> bool {
+    matches!(notice.event, NoticeEvent::Shortfall { .. })
+        && admin.read().state().awaits_count(&notice.sku)
 }

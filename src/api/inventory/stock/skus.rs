@@ -15,8 +15,8 @@ use state::skus::SkuEdit;
 use state::stock::escrow::Size;
 use utoipa::IntoParams;
 
-use crate::http::extract::{Json, Path, Query};
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Path, Query};
+use context::{AdminApi, Problem};
 use schema::mapping::{Component, QuotaLimit, SkuDefinition, SkuListing};
 
 fn quota_size(limit: QuotaLimit) -> Result<Size, Problem> {
@@ -43,7 +43,8 @@ fn read_cost(text: &str) -> Result<i64, Problem> {
 }
 
 /// Converts a listing for the state. Some kinds' ids may be given as bare numbers.
-pub(crate) fn spec(listing: &SkuListing, kind: &str) -> ListingSpec {
+#[must_use]
+pub fn spec(listing: &SkuListing, kind: &str) -> ListingSpec {
     let settings = listing.settings.iter().map(|(key, value)| {
         let value = match key.as_str() {
             "variant_id" => prefixed_id(kind, IdOf::Variant, value),
@@ -56,14 +57,15 @@ pub(crate) fn spec(listing: &SkuListing, kind: &str) -> ListingSpec {
 }
 
 /// Converts an id for the state. Some kinds' ids may be given as bare numbers.
-pub(crate) fn prefixed_id(kind: &str, what: IdOf, id: &str) -> String {
+#[must_use]
+pub fn prefixed_id(kind: &str, what: IdOf, id: &str) -> String {
     let is_bare = id.bytes().all(|byte| byte.is_ascii_digit());
     let kind = if is_bare { connectors::ChannelKind::named(kind) } else { None };
     [kind.map_or("", |kind| kind.id_prefix(what)), id].concat()
 }
 
 /// Checks that a SKU and its listings have valid lengths.
-pub(crate) fn check<'a>(
+pub fn check<'a>(
     sku: &String,
     listings: impl IntoIterator<Item = &'a SkuListing>,
 ) -> Result<(), String> {
@@ -221,4 +223,19 @@ pub(crate) async fn put(
     admin.edit_sku(&headers, &sku, settings).await?;
     let definition = current_definition(&admin, &sku);
     definition.map(Json).ok_or_else(|| Problem::internal(format!("{sku:?} is gone again")))
+}
+
+/// The kind of a channel that exists.
+pub fn kind_of(state: &state::State, channel: &str) -> Result<String, Problem> {
+    let kind = state.data().channels.get(channel).map(|channel| channel.definition.kind.clone());
+    kind.ok_or_else(|| Problem::missing(format!("there is no channel {channel:?}")))
+}
+
+/// An id as the state has it. It may be given as the bare number of a listing or a variant.
+#[must_use]
+pub fn full_id(state: &state::State, channel: &str, kind: &str, id: &str) -> String {
+    let [item, variant] =
+        [IdOf::Listing, IdOf::Variant].map(|what| prefixed_id(kind, what, id.trim()));
+    let is_known = |id: &str| state.entry_named(channel, id).is_some();
+    if !is_known(&item) && is_known(&variant) { variant } else { item }
 }

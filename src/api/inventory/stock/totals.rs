@@ -8,8 +8,8 @@ use state::locations::LocationKind;
 use state::skus::SkuSearch;
 
 use super::{check_lengths, is_excused, search, takes};
-use crate::http::extract::{Json, Query};
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Query};
+use context::{AdminApi, Problem};
 use node::replica::Frozen;
 use node::replica::history::History;
 use schema::export::ExportFilters;

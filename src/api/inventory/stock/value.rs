@@ -6,9 +6,9 @@ use axum::extract::State;
 use state::Id;
 
 use super::scan::prefetched;
-use crate::http::calendar::Calendar;
-use crate::http::extract::{Json, Query};
-use crate::{AdminApi, Problem};
+use context::http::calendar::Calendar;
+use context::http::extract::{Json, Query};
+use context::{AdminApi, Problem};
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
 use runtime::clock::now_ms;

@@ -16,7 +16,6 @@ mod reading;
 mod run;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::State;
@@ -24,8 +23,8 @@ use parking_lot::Mutex;
 use schema::channel_test::{ChannelRecording, ChannelTest, ChannelTestRequest};
 use state::Data;
 
-use crate::http::extract::{Json, Path};
-use crate::{AdminApi, Problem};
+use context::http::extract::{Json, Path};
+use context::{AdminApi, Problem};
 use run::TestRun;
 
 const WEBHOOK_WAIT_S: u64 = 90;
@@ -34,8 +33,8 @@ const WEBHOOK_WAIT_S_MAX: u64 = 120;
 const CANDIDATES_MAX: usize = 1_000;
 
 /// The newest test of each channel on this node.
-#[derive(Clone, Default)]
-pub struct ChannelTests(Arc<Mutex<BTreeMap<String, KeptTest>>>);
+#[derive(Default)]
+struct ChannelTests(Mutex<BTreeMap<String, KeptTest>>);
 
 #[derive(Clone)]
 struct KeptTest {
@@ -106,7 +105,8 @@ pub(super) async fn begin(
     }
     let run = TestRun::new(admin.clone(), config, listing);
     let report = run.report();
-    let mut all = admin.channel_tests.0.lock();
+    let tests = admin.local::<ChannelTests>();
+    let mut all = tests.0.lock();
     if all.get(&name).is_some_and(|test| test.report.is_running) {
         return Err(Problem::conflict("running", format!("a test of {name:?} is running")));
     }
@@ -124,7 +124,7 @@ pub(super) async fn get(
     State(admin): State<AdminApi>,
     Path(name): Path<String>,
 ) -> Result<Json<ChannelTest>, Problem> {
-    let report = admin.channel_tests.find(&name, |kept| Some(kept.report.clone()));
+    let report = admin.local::<ChannelTests>().find(&name, |kept| Some(kept.report.clone()));
     report
         .map(Json)
         .ok_or_else(|| Problem::missing(format!("this node has run no test of {name:?}")))
@@ -137,7 +137,7 @@ pub(super) async fn recording(
     State(admin): State<AdminApi>,
     Path(name): Path<String>,
 ) -> Result<Json<ChannelRecording>, Problem> {
-    let recording = admin.channel_tests.find(&name, |kept| kept.recording.clone());
+    let recording = admin.local::<ChannelTests>().find(&name, |kept| kept.recording.clone());
     recording
         .map(Json)
         .ok_or_else(|| Problem::missing(format!("this node has no recording of {name:?}")))

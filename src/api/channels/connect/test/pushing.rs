@@ -69,7 +69,7 @@ impl TestRun {
     /// The most urgent condition of the channel, for a push that does not end.
     fn trouble(&self) -> String {
         let replica = self.admin.read();
-        let items = crate::attention::of_channel(&self.admin, replica.state(), &self.channel.name);
+        let items = attention::of_channel(&self.admin, replica.state(), &self.channel.name);
         let item =
             items.into_iter().find(|item| item.severity != Severity::Info && item.reason.is_some());
         let late = format!("no update was confirmed within {} s", PUSH_WAIT.as_secs());

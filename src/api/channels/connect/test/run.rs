@@ -14,8 +14,8 @@ use schema::channel_test::{
 use state::listing::sku_of;
 use tokio::time::Instant;
 
-use super::KeptTest;
-use crate::AdminApi;
+use super::{ChannelTests, KeptTest};
+use context::AdminApi;
 use schema::errors::decode;
 
 /// The longest time for a step. Those that wait have shorter limits of their own.
@@ -161,7 +161,8 @@ impl TestRun {
     }
 
     fn change(&self, change: impl FnOnce(&mut KeptTest)) {
-        if let Some(kept) = self.admin.channel_tests.0.lock().get_mut(&self.channel.name) {
+        if let Some(kept) = self.admin.local::<ChannelTests>().0.lock().get_mut(&self.channel.name)
+        {
             change(kept);
         }
     }
@@ -176,7 +177,7 @@ impl TestRun {
         let settings = settings.filter_map(|(key, value)| Some((key.into(), value?)));
         let steps = self
             .admin
-            .channel_tests
+            .local::<ChannelTests>()
             .find(&self.channel.name, |test| Some(test.report.steps.clone()));
         let outcomes = steps
             .into_iter()

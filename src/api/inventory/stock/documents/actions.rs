@@ -12,13 +12,13 @@ use state::{Data, Id, Key};
 use super::origins::departures;
 use super::transit::Transit;
 use super::{destinations, find, keeping_erp, master, missing, recalls};
-use crate::http::extract::{Json, RequestBody};
-use crate::http::propose::idempotency;
-use crate::imports::names::spelt_like;
-use crate::imports::run::begun;
+use crate::changes;
 use crate::stock::location_kinds::master_warning;
-use crate::stock::locations::known_locations;
-use crate::{AdminApi, Problem, changes};
+use crate::stock::locations::{known_locations, spelt_like};
+use context::changes::begun;
+use context::http::extract::{Json, RequestBody};
+use context::http::propose::idempotency;
+use context::{AdminApi, Problem};
 use node::replica::history::History;
 use schema::documents::{DocumentAction, DocumentRequest, DocumentResult};
 
@@ -42,13 +42,13 @@ pub(crate) async fn post(
     let request: DocumentRequest = body.json()?;
     let digest = match idempotency(&headers, &body.0)? {
         Some((key, content)) => connectors::key(&[key, content].concat()),
-        None => connectors::key(crate::random_id()?.as_bytes()),
+        None => connectors::key(context::random_id()?.as_bytes()),
     };
     admin.barrier().await?;
     let planned =
         admin.read_state(move |frozen, history| plan(&frozen.data, history, &request, digest));
     let (command, warning) = planned.await?;
-    let token = changes::token(&headers)?;
+    let token = context::changes::token(&headers)?;
     let id = begun(&admin.step(ChangeStep::Document(Box::new(command)), token).await?)?;
     let change = changes::find(admin.read().state().data(), &id.to_string(), None)?;
     Ok(Json(DocumentResult { change, warning }))

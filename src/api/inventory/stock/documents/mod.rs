@@ -1,9 +1,9 @@
 //! `/v1/documents`: purchase orders and transfers, and their lines. `actions` changes them.
 
 pub(super) mod actions;
-pub(crate) mod origins;
+pub mod origins;
 mod recalls;
-pub(crate) mod transit;
+pub mod transit;
 
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -16,10 +16,10 @@ use sheets::name::folded;
 use state::changes::documents::{Document, DocumentReader, Documents, Ending};
 use state::{Data, Id};
 
-use crate::http::calendar::Calendar;
-use crate::http::extract::{Json, Query};
-use crate::http::view;
-use crate::{AdminApi, Problem};
+use context::http::calendar::Calendar;
+use context::http::extract::{Json, Query};
+use context::http::view;
+use context::{AdminApi, Problem};
 use runtime::clock::{now_ms, rfc3339};
 use schema::documents::{
     DocumentDetails, DocumentLineDetails, DocumentQuery, DocumentStatus, DocumentType,
@@ -47,13 +47,14 @@ fn missing(reference: &str) -> Problem {
 }
 
 /// Returns true if a document has open units after its due date.
-pub(crate) fn is_overdue(document: &Document, today: Option<Date>) -> bool {
+#[must_use]
+pub fn is_overdue(document: &Document, today: Option<Date>) -> bool {
     let due = document.header.terms.due.as_ref().and_then(|day| day.parse::<Date>().ok());
     document.open > 0 && due.zip(today).is_some_and(|(due, today)| due < today)
 }
 
 /// The other references that expect goods which arrive under a reference that does not.
-pub(crate) fn expecting<'a>(
+pub fn expecting<'a>(
     data: &Data,
     reference: &str,
     skus: impl Iterator<Item = &'a str>,
@@ -73,7 +74,8 @@ pub(crate) fn expecting<'a>(
 }
 
 /// The warning for goods that other references expect.
-pub(crate) fn expected_warning(references: &[String]) -> Option<String> {
+#[must_use]
+pub fn expected_warning(references: &[String]) -> Option<String> {
     let names = references.join(", ");
     (!references.is_empty()).then(|| {
         format!("these goods are still expected under {names}: if they belong there, receive them under that reference instead")

@@ -9,7 +9,7 @@ use state::ledger::MovementKind;
 use state::{Data, Id};
 use tokio::time::sleep;
 
-use crate::{AdminApi, Problem};
+use context::{AdminApi, Problem};
 use node::replica::history::History;
 
 /// The time between two checks for leadership.
@@ -18,7 +18,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// Classifies these references once this node leads. Ends when none is left.
-pub(crate) async fn run(admin: &AdminApi) {
+pub async fn run(admin: &AdminApi) {
     loop {
         sleep(CHECK_INTERVAL).await;
         // A new leader may not have applied the whole log yet, and would find none.

@@ -12,7 +12,7 @@ use state::changes::documents::{
 };
 
 use super::transit::Transit;
-use crate::Problem;
+use context::Problem;
 use node::replica::history::History;
 
 /// The most SKUs that a refusal names.

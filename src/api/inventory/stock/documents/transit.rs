@@ -11,7 +11,7 @@ use state::skus::is_of_merge;
 use state::{Data, Id};
 
 use super::recalls;
-use crate::Problem;
+use context::Problem;
 use node::replica::history::{History, HistoryError};
 
 /// The units of a SKU under the reference of a transfer.
@@ -183,12 +183,12 @@ impl Transit {
 }
 
 /// A rehearsed change.
-pub(crate) struct RehearsedChange<'a> {
-    pub(crate) before: &'a Data,
-    pub(crate) after: &'a Data,
-    pub(crate) history: &'a History,
+pub struct RehearsedChange<'a> {
+    pub before: &'a Data,
+    pub after: &'a Data,
+    pub history: &'a History,
     /// The SKUs that it changes.
-    pub(crate) skus: Vec<Id>,
+    pub skus: Vec<Id>,
 }
 
 impl RehearsedChange<'_> {
@@ -221,8 +221,8 @@ impl RehearsedChange<'_> {
         on_hand(self.after) - on_hand(self.before)
     }
 
-    /// Checks its arrivals by [`Transit::receive`], and returns the first warning.
-    pub(crate) fn check_arrivals(&self, is_assumed: bool) -> Result<Option<String>, Problem> {
+    /// Checks its arrivals by `Transit::receive`, and returns the first warning.
+    pub fn check_arrivals(&self, is_assumed: bool) -> Result<Option<String>, Problem> {
         let mut warning = None;
         for (mut transit, fewer) in self.reduced() {
             let units = fewer.min(self.increase(&transit.sku, |_| true));

@@ -10,8 +10,8 @@ use state::changes::{ChangeKind, PreviousQuantity, QuantityMeaning};
 
 use super::rows::{Cell, RowWriter};
 use super::{ExportChunks, body, headers, turn};
-use crate::http::extract::{Path, Query};
-use crate::{AdminApi, Problem};
+use context::http::extract::{Path, Query};
+use context::{AdminApi, Problem};
 use schema::export::ExportFormat;
 use schema::manage::ChannelExportQuery;
 

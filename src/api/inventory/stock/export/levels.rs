@@ -11,9 +11,8 @@ use state::skus::{SkuPosition, SkuSearch};
 
 use super::ExportChunks;
 use super::rows::{Cell, RowWriter};
-use crate::imports::{details, edits};
-use crate::stock::{check_lengths, is_excused, search, takes};
-use crate::{AdminApi, Problem};
+use crate::stock::{check_lengths, details, is_excused, search, takes};
+use context::{AdminApi, Problem};
 use schema::export::{ExportFilters, ExportFormat, ExportKind, ExportQuery};
 use schema::stock::{SkuFilters, StockCondition};
 
@@ -160,7 +159,7 @@ impl LevelExport {
             let mut row = LevelRow::new(data, &sku, only_at.unwrap_or(data.default_location()));
             for (location, level) in stock.levels.iter() {
                 if only_at.is_none_or(|at| at == location.as_str()) {
-                    let checksum = edits::checksum(data, &sku, &location);
+                    let checksum = details::checksum(data, &sku, &location);
                     row.quantities = Some(Quantities::new(&level, now, checksum));
                     row.location = location.to_string();
                     rows.put(&row, &row.cells(columns.len()))?;

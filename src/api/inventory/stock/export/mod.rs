@@ -18,9 +18,9 @@ use futures::Stream;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 
-use crate::http::extract::Query;
-use crate::http::view;
-use crate::{AdminApi, Problem};
+use context::http::extract::Query;
+use context::http::view;
+use context::{AdminApi, Problem};
 use levels::LevelExport;
 use node::replica::Frozen;
 use node::replica::history::History;
@@ -98,14 +98,14 @@ fn headers(format: ExportFormat, index: u64) -> [(HeaderName, String); 2] {
 }
 
 /// Takes one of the permits to export.
-pub(crate) fn turn() -> Result<SemaphorePermit<'static>, Problem> {
+pub fn turn() -> Result<SemaphorePermit<'static>, Problem> {
     EXPORTS.try_acquire().map_err(|_| {
         Problem::unavailable(format!("{EXPORTS_MAX} exports go on already; wait for one to end"))
     })
 }
 
 /// A body that a thread of its own writes, as fast as the client reads it.
-pub(crate) fn body(
+pub fn body(
     turn: SemaphorePermit<'static>,
     write: impl FnOnce(&mut ExportChunks) -> io::Result<()> + Send + 'static,
 ) -> Body {
@@ -136,7 +136,7 @@ fn write_movements(
 }
 
 /// Splits the written data into pieces for a client; `None` is the end.
-pub(crate) struct ExportChunks {
+pub struct ExportChunks {
     to: mpsc::Sender<Option<Bytes>>,
     buffer: Vec<u8>,
     runtime: Handle,
@@ -169,7 +169,7 @@ impl Write for ExportChunks {
         Ok(bytes.len())
     }
 
-    /// Does nothing: pieces are sent when they are large enough, and the last one by [`finish`](Self::finish).
+    /// Does nothing: pieces are sent when they are large enough, and the last one by `finish`.
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }

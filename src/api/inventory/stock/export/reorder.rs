@@ -8,9 +8,9 @@ use state::Data;
 
 use super::rows::{Cell, RowWriter};
 use super::{ExportChunks, body, headers, turn};
-use crate::http::extract::Query;
 use crate::stock::reorder::{Forecast, Need};
-use crate::{AdminApi, Problem};
+use context::http::extract::Query;
+use context::{AdminApi, Problem};
 use schema::export::ExportFormat;
 use schema::reorder::ReorderExportQuery;
 

@@ -5,9 +5,9 @@ use axum::response::{IntoResponse, Response};
 
 use super::rows::{Cell, RowWriter};
 use super::{body, headers, turn};
-use crate::http::extract::Query;
 use crate::stock::value::{amount, valued_levels};
-use crate::{AdminApi, Problem};
+use context::http::extract::Query;
+use context::{AdminApi, Problem};
 use schema::export::ExportFormat;
 use schema::report::ValueQuery;
 
