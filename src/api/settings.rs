@@ -61,7 +61,7 @@ async fn put(
     Json(SettingEdit { values: edits }): Json<SettingEdit>,
 ) -> Result<Json<SavedSetting>, Problem> {
     access::check_allows_all(&asker)?;
-    let wrong = |reason: String| Problem::unprocessable("invalid", reason);
+    let wrong = |reason: String| Problem::unprocessable("invalid", reason).with_named_field();
     let setting = SettingName::parse(&name).map_err(wrong)?;
     check_not_in_file(&admin, &name)?;
     admin.barrier().await?;

@@ -35,10 +35,7 @@ pub(super) async fn hide(
 ) -> Result<Json<AttentionItem>, Problem> {
     let HideRequest { id, for_ms, version } = body.json()?;
     if for_ms.is_some_and(|time| !(1..=SNOOZE_MS_MAX).contains(&time)) {
-        return Err(Problem::unprocessable(
-            "invalid",
-            "for_ms: a snooze lasts between 1 ms and 90 days",
-        ));
+        return Err(Problem::invalid_field("for_ms", "a snooze lasts between 1 ms and 90 days"));
     }
     admin.barrier().await?;
     let list = super::make(&admin, ITEMS_MAX, None).await?;

@@ -79,7 +79,7 @@ pub(crate) async fn post(
     for (n, row) in request.listings.iter_mut().enumerate() {
         row.sku = admin.sku(&row.sku);
         check(&row.sku, [&row.listed]).map_err(|reason| {
-            Problem::unprocessable("too_long", format!("listings[{n}]: {reason}"))
+            Problem::unprocessable("too_long", reason).at(&format!("listings[{n}]"))
         })?;
     }
     let taken = SavedListings { listings: request.listings.len() };

@@ -6,6 +6,7 @@ use sheets::time::Times;
 use state::Command;
 
 use super::pushes::{redefine, shown};
+use super::wrong_definition;
 use crate::channels;
 use connectors::settings::CallLimits;
 use context::http::extract::{Json, Path, RequestBody};
@@ -54,25 +55,28 @@ pub(crate) async fn edit(
     Json(edit): Json<ChannelEdit>,
 ) -> Result<Json<ChannelDetails>, Problem> {
     admin.check_channel(&name)?;
-    let wrong = |reason: String| Problem::unprocessable("definition", reason);
     let rate = edit.per_second.map(|per_second| {
         let milli = CallLimits { per_second, ..CallLimits::default() }.milli();
-        milli.ok_or_else(|| wrong("rate: between 0.001 and 1000000 calls a second".into()))
+        milli.ok_or_else(|| wrong_definition("rate", "between 0.001 and 1000000 calls a second"))
     });
     let rate = rate.transpose()?;
-    channels::check_limits(edit.burst, edit.dedup_window_ms).map_err(wrong)?;
+    channels::check_limits(edit.burst, edit.dedup_window_ms)?;
     let members = admin.raft.status().members;
     if let Some(home) =
         edit.home.filter(|home| members.iter().all(|status| status.member.id != *home))
     {
-        return Err(wrong(format!(
-            "home: node {home} is no member: see `stockraft cluster status`"
-        )));
+        return Err(wrong_definition(
+            "home",
+            format!("node {home} is no member: see `stockraft cluster status`"),
+        ));
     }
     if edit.fetches == Some(true)
         && admin.config.channel(&name).is_none_or(|channel| channel.api.is_none())
     {
-        return Err(wrong("fetches: the config file of this server names no api for it".into()));
+        return Err(wrong_definition(
+            "fetches",
+            "the config file of this server names no api for it",
+        ));
     }
     locations::check_sum(&admin, edit.sells_from.as_deref().unwrap_or_default()).await?;
     let edits = edit.edits.as_ref().map(channels::drifts::mode).transpose()?;
@@ -112,8 +116,10 @@ pub(crate) async fn close(
     let read = |text: String| {
         Times::new(time_zone.as_deref()).read("until", &text, &mut Reading::default())
     };
-    let until =
-        until.map(read).transpose().map_err(|reason| Problem::unprocessable("invalid", reason))?;
+    let until = until
+        .map(read)
+        .transpose()
+        .map_err(|reason| Problem::unprocessable("invalid", reason).with_named_field())?;
     admin.change(&Command::CloseChannel { channel: name.clone(), until }).await?;
     shown(&admin, &name)
 }

@@ -79,40 +79,49 @@ fn read_definition(body: &RequestBody) -> Result<Defined, Problem> {
 
 /// Checks the same rules as for a config file. `has_adapter` says whether this node's config names an API for the
 /// channel.
-fn check(defined: &Defined, has_adapter: bool) -> Result<(), String> {
-    let kind = ChannelKind::parse(&defined.kind)?;
+fn check(defined: &Defined, has_adapter: bool) -> Result<(), Problem> {
+    let kind = ChannelKind::parse(&defined.kind)
+        .map_err(|reason| Problem::unprocessable("definition", reason).with_named_field())?;
     if !(1..=NAME_LEN_MAX).contains(&defined.location.len()) {
-        return Err(format!("location: between 1 and {NAME_LEN_MAX} bytes"));
+        return Err(wrong_definition("location", format!("between 1 and {NAME_LEN_MAX} bytes")));
     }
     let needs_adapter = kind.role == Role::Adapter && !has_adapter;
     for (name, requested) in [("pushes", defined.pushes), ("fetches", defined.fetches)] {
         if requested && needs_adapter {
-            return Err(format!("{name}: {NO_ADAPTER}"));
+            return Err(wrong_definition(name, NO_ADAPTER));
         }
     }
     if defined.rate_milli == 0 {
-        return Err("rate_milli: 1 or more".into());
+        return Err(wrong_definition("rate_milli", "1 or more"));
     }
     check_limits(Some(defined.burst), Some(defined.dedup_window_ms))?;
     let long = |text: &String| text.len() > NAME_LEN_MAX;
     if defined.settings.len() > SETTINGS_MAX
         || defined.settings.iter().any(|(name, value)| long(name) || long(value))
     {
-        return Err(format!(
-            "settings: at most {SETTINGS_MAX}, of {NAME_LEN_MAX} bytes at the most"
+        return Err(wrong_definition(
+            "settings",
+            format!("at most {SETTINGS_MAX}, of {NAME_LEN_MAX} bytes at the most"),
         ));
     }
     Ok(())
 }
 
-pub(super) fn check_limits(burst: Option<u64>, dedup_window_ms: Option<u64>) -> Result<(), String> {
+pub(super) fn check_limits(
+    burst: Option<u64>,
+    dedup_window_ms: Option<u64>,
+) -> Result<(), Problem> {
     if burst == Some(0) {
-        return Err("burst: 1 or more".into());
+        return Err(wrong_definition("burst", "1 or more"));
     }
     if dedup_window_ms.is_some_and(|window| !(MINUTE_MS..=DEDUP_WINDOW_MAX_MS).contains(&window)) {
-        return Err("dedup_window_ms: between a minute and 90 days".into());
+        return Err(wrong_definition("dedup_window_ms", "between a minute and 90 days"));
     }
     Ok(())
+}
+
+fn wrong_definition(field: &str, reason: impl Into<String>) -> Problem {
+    Problem::unprocessable("definition", reason).at(field)
 }
 
 fn to_api(d: Definition) -> Defined {
@@ -343,7 +352,7 @@ pub(super) async fn put(
         Some(sum) => locations::check_sum(&admin, sum).await?,
     }
     let has_adapter = admin.config.channel(&name).is_some_and(|channel| channel.api.is_some());
-    check(&defined, has_adapter).map_err(|reason| Problem::unprocessable("definition", reason))?;
+    check(&defined, has_adapter)?;
     let definition = to_state(defined)?;
     let command = Command::PutChannel { name, definition: definition.clone() };
     admin.change(&command).await?;

@@ -172,8 +172,7 @@ pub(crate) async fn push(
 ) -> Result<Json<ChannelDetails>, Problem> {
     admin.check_channel(&name)?;
     let request: PushRequest = body.json_or_default()?;
-    let release_through =
-        release_time(&request).map_err(|reason| Problem::unprocessable("invalid_body", reason))?;
+    let release_through = release_time(&request)?;
     if let Some(through) = release_through {
         check_release(&admin, through).await?;
     }
@@ -198,15 +197,16 @@ pub(crate) async fn push(
 }
 
 /// The time through which a request releases units. It must name their SKU: other listings may have begun to wait unseen.
-fn release_time(request: &PushRequest) -> Result<Option<Millis>, String> {
+fn release_time(request: &PushRequest) -> Result<Option<Millis>, Problem> {
+    let wrong = |field, reason: &str| Problem::unprocessable("invalid_body", reason).at(field);
     match (&request.sku, &request.release_through, request.end_restore_wait) {
         (_, None, false) => Ok(None),
         // No unit is that old, so only the wait ends.
         (None, None, true) => Ok(Some(0)),
-        (_, _, true) => Err("end_restore_wait: send no other field with it".into()),
-        (None, Some(_), false) => Err("release_through: name the sku too".into()),
+        (_, _, true) => Err(wrong("end_restore_wait", "send no other field with it")),
+        (None, Some(_), false) => Err(wrong("release_through", "name the sku too")),
         (Some(_), Some(time), false) => {
-            parse_rfc3339(time).map(Some).map_err(|reason| format!("release_through: {reason}"))
+            parse_rfc3339(time).map(Some).map_err(|reason| wrong("release_through", &reason))
         }
     }
 }

@@ -43,11 +43,10 @@ pub(super) fn new_terms(
     reference: &str,
     request: &ReceiptQuery,
 ) -> Result<PurchaseTerms, Problem> {
-    let wrong = |reason: &str| Problem::unprocessable("invalid", reason);
     let due = request.due.as_deref().map(str::parse::<jiff::civil::Date>).transpose();
-    let due = due.map_err(|_| wrong("due: write a day, such as 2027-01-31"))?;
+    let due = due.map_err(|_| Problem::invalid_field("due", "write a day, such as 2027-01-31"))?;
     if request.supplier.as_ref().is_some_and(|name| name.len() > NAME_LEN_MAX) {
-        return Err(wrong(&format!("supplier: at most {NAME_LEN_MAX} bytes")));
+        return Err(Problem::invalid_field("supplier", format!("at most {NAME_LEN_MAX} bytes")));
     }
     let terms = terms(data, reference);
     Ok(PurchaseTerms {

@@ -148,7 +148,7 @@ async fn receive(
                 list::as_table(data, file, units.name(), Some(options.new_skus))?
             }
             Some(OpenEnum::Unknown(_)) => {
-                return Err(Problem::unprocessable("invalid", "list: arrived or expected"));
+                return Err(Problem::invalid_field("list", "arrived or expected"));
             }
         };
         receipt::plan(data, &file, &location_query, &options)

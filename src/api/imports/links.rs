@@ -84,6 +84,7 @@ pub(super) fn plan(state: &State, channel: &str, request: &Links) -> Result<Plan
 
 fn rejection(id: &str, reason: &str) -> Problem {
     Problem::unprocessable("invalid", format!("{id}: {reason}; nothing was linked"))
+        .with_named_field()
 }
 
 fn named(

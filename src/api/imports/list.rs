@@ -53,7 +53,7 @@ pub(super) async fn look_up(
     Query(ScanQuery { lines }): Query<ScanQuery>,
 ) -> Result<Json<ListPage<ScannedLine>>, Problem> {
     if lines.lines().count() > PAGE_MAX {
-        return Err(Problem::bad_request(format!("lines: at most {PAGE_MAX}")));
+        return Err(Problem::bad_request(format!("at most {PAGE_MAX}")).at("lines"));
     }
     let read = |line: &str| {
         let replica = admin.read();

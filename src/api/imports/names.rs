@@ -64,7 +64,7 @@ impl Locations {
         let existing = inventory::stock::locations::known_locations(data);
         let mut locations =
             Self { default_location, existing, named: BTreeMap::new(), new: Vec::new() };
-        let wrong = |reason: String| Problem::unprocessable("invalid", reason);
+        let wrong = |reason: String| Problem::unprocessable("invalid", reason).with_named_field();
         if let Some(location) = &query.location {
             locations.default_location =
                 locations.of_ledger(location.trim(), reading).map_err(wrong)?;
@@ -72,8 +72,12 @@ impl Locations {
         let mut rest = query.locations.as_deref().unwrap_or_default();
         // A name in a file may have commas.
         while !rest.trim().is_empty() {
-            let form =
-                || wrong(format!("locations: {rest:?} has no =; write WH/Stock=main,Shop=outlet"));
+            let form = || {
+                Problem::invalid_field(
+                    "locations",
+                    format!("{rest:?} has no =; write WH/Stock=main,Shop=outlet"),
+                )
+            };
             let (name, after) = rest.split_once('=').ok_or_else(form)?;
             let (own, others) = after.split_once(',').unwrap_or((after, ""));
             let own = Some(own.trim()).filter(|own| !own.is_empty());

@@ -138,7 +138,7 @@ fn stated_time(
     let time = Times::new(file.options().time_zone).read("counted_at", text, reading);
     time.and_then(checked_time)
         .map(Some)
-        .map_err(|reason| Problem::unprocessable("invalid", reason))
+        .map_err(|reason| Problem::unprocessable("invalid", reason).with_named_field())
 }
 
 /// Refuses a file whose locations are in doubt.

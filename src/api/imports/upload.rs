@@ -124,9 +124,9 @@ impl Upload {
             Some(LayoutKind::Kits) => FileKind::Kits,
             Some(LayoutKind::Products) => FileKind::Products,
             None => {
-                return Err(Problem::unprocessable(
-                    "invalid",
-                    "kind: stock, receipt, listings, skus, kits or products",
+                return Err(Problem::invalid_field(
+                    "kind",
+                    "stock, receipt, listings, skus, kits or products",
                 ));
             }
         };

@@ -44,7 +44,7 @@ fn stored_role(role: &OpenEnum<UserRole>) -> Result<PersonRole, Problem> {
         Some(UserRole::Manager) => Ok(PersonRole::Manager),
         Some(UserRole::Warehouse) => Ok(PersonRole::Warehouse),
         Some(UserRole::Viewer) => Ok(PersonRole::Viewer),
-        None => Err(Problem::unprocessable("invalid", "role: owner, manager, warehouse or viewer")),
+        None => Err(Problem::invalid_field("role", "owner, manager, warehouse or viewer")),
     }
 }
 

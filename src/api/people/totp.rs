@@ -144,7 +144,7 @@ pub(super) async fn enable(
         let reason = "two-step sign-in is already on: turn it off first";
         return Err(Problem::conflict("refused", reason.into()));
     } else if secret.len() != SECRET_CHARS || secret.contains('=') {
-        return Err(Problem::unprocessable("invalid", "secret: use the one from prepare_totp"));
+        return Err(Problem::invalid_field("secret", "use the one from prepare_totp"));
     }
     let used_step = step_of(&secret, &code, now_ms()).ok_or_else(|| {
         Problem::unprocessable("invalid", "this code is wrong: check the phone's clock, and retry")

@@ -43,8 +43,9 @@ pub(crate) async fn put(
 ) -> Result<Json<TopicDetails>, Problem> {
     let NewSchedule { cron, message } = body.json_of(&SCHEDULE)?;
     // Serde cannot keep the body of a flattened part as text.
-    let message: NewMessage = serde_json::from_value(message.into())
-        .map_err(|error| Problem::unprocessable("invalid_body", error.to_string()))?;
+    let message: NewMessage = serde_json::from_value(message.into()).map_err(|error| {
+        Problem::unprocessable("invalid_body", error.to_string()).with_named_field()
+    })?;
     let now = now_ms();
     let next = cron::next(&cron, now).map_err(|reason| Problem::invalid_field("cron", reason))?;
     let message = message.check(&topic, now)?;

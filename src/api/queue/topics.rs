@@ -261,10 +261,8 @@ pub(crate) async fn begin(
     Path((topic, group)): Path<(String, String)>,
     Json(Start { from }): Json<Start>,
 ) -> Result<Json<TopicDetails>, Problem> {
-    let wrong = || {
-        let what = "from: earliest, latest, an RFC 3339 time, or a log index";
-        Problem::unprocessable("invalid", what)
-    };
+    let wrong =
+        || Problem::invalid_field("from", "earliest, latest, an RFC 3339 time, or a log index");
     let from = match (from.as_str(), from.as_u64()) {
         (Some("earliest"), _) => Begin::Earliest,
         (Some("latest"), _) => Begin::Latest,

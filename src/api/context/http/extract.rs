@@ -135,7 +135,9 @@ fn invalid_body(error: &serde_json::Error, path: Option<&serde_path_to_error::Pa
     let text = error.to_string();
     let reason = text.trim_end_matches(&position);
     let problem = Problem::unprocessable("invalid_body", reason).with_error(None, reason);
-    let Some(path) = path.filter(|path| path.iter().next().is_some()) else { return problem };
+    let Some(path) = path.filter(|path| path.iter().next().is_some()) else {
+        return problem.with_named_field();
+    };
     let located = problem.at(&path.to_string());
     // The path of a missing field ends at its parent, and only the message has its name.
     match named_field(reason) {
@@ -211,6 +213,8 @@ impl<T: DeserializeOwned + Send + 'static, S: Send + Sync> FromRequestParts<S> f
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
         let query = axum::extract::Query::<T>::try_from_uri(&parts.uri);
-        query.map(|query| Self(query.0)).map_err(|reason| Problem::bad_request(reason.body_text()))
+        query
+            .map(|query| Self(query.0))
+            .map_err(|reason| Problem::bad_request(reason.body_text()).with_named_field())
     }
 }

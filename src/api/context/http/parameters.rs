@@ -50,7 +50,8 @@ pub(crate) fn misspelt(parameters: &QueryParameters, request: &Request) -> Resul
         .filter(|((route_method, at), _)| *route_method == method && leads_to(at, path));
     let Some((_, parameters)) = parameters.next() else { return Ok(()) };
     let pairs = Query::<Vec<(String, String)>>::try_from_uri(request.uri());
-    let pairs = pairs.map_err(|reason| Problem::bad_request(reason.body_text()))?.0;
+    let pairs =
+        pairs.map_err(|reason| Problem::bad_request(reason.body_text()).with_named_field())?.0;
     let Some((name, _)) = pairs.iter().find(|(name, _)| !parameters.contains(name)) else {
         return Ok(());
     };

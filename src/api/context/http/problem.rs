@@ -12,20 +12,6 @@ use utoipa::ToSchema;
 
 use super::request_id;
 
-/// The codes whose detail may begin with a field. Others may begin with the name of a file or a channel.
-const FIELD_CODES: [&str; 10] = [
-    "bad_request",
-    "definition",
-    "invalid",
-    "invalid_body",
-    "sells_from",
-    "source",
-    "too_far_back",
-    "too_long",
-    "too_many",
-    "webhook_wait_s",
-];
-
 /// The error, and what to do about it.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct Problem {
@@ -102,6 +88,12 @@ impl Problem {
     #[must_use]
     pub fn with_field(self, field: &str) -> Self {
         Self { field: Some(field.into()), ..self }
+    }
+
+    /// Sets the field that `detail` names, if any. This is for a text of the state, the config, a file's reader or a library.
+    #[must_use]
+    pub fn with_named_field(self) -> Self {
+        Self { field: named_field(&self.detail).map(Into::into), ..self }
     }
 
     /// Sets the field that is wrong, and begins `detail` with it. A field that is set already becomes its member.
@@ -287,11 +279,7 @@ impl IntoResponse for Problem {
     fn into_response(mut self) -> Response {
         self.detail_codes = decode(&self.detail);
         let status = StatusCode::from_u16(self.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let field = match self.field.take() {
-            Some(field) => Some(field.into_string()),
-            None if FIELD_CODES.contains(&self.kind) => named_field(&self.detail),
-            None => None,
-        };
+        let field = self.field.take().map(String::from);
         let sent = ProblemResponse { problem: &self, field, request_id: request_id::current() };
         let body = serde_json::to_string(&sent).unwrap_or_default();
         let mut response = (status, body).into_response();

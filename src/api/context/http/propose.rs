@@ -232,7 +232,9 @@ impl From<RequestRejection> for Problem {
     fn from(refused: RequestRejection) -> Self {
         match refused {
             RequestRejection::People(reason) => reason.into(),
-            RequestRejection::Invalid(reason) => Self::unprocessable("invalid", reason),
+            RequestRejection::Invalid(reason) => {
+                Self::unprocessable("invalid", reason).with_named_field()
+            }
             RequestRejection::UnknownSku(sku) => Self::unprocessable(
                 "unknown_sku",
                 format!("there is no SKU {sku:?}; a receipt creates it"),

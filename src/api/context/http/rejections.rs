@@ -52,7 +52,9 @@ impl From<QueueRejection> for Problem {
             QueueRejection::TooMany(what) => {
                 Self::conflict("too_many", format!("there may be {what} at the most"))
             }
-            QueueRejection::Invalid(reason) => Self::unprocessable("invalid", reason),
+            QueueRejection::Invalid(reason) => {
+                Self::unprocessable("invalid", reason).with_named_field()
+            }
             QueueRejection::KeyReused => Self::unprocessable(
                 "idempotency_key_reused",
                 "this Idempotency-Key was used with another request in the last 24 hours",

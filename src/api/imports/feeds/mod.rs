@@ -138,21 +138,23 @@ fn settings(
     name: &str,
     requested: &FeedDefinition,
     source: FeedSource,
-) -> Result<FeedSettings, String> {
+) -> Result<FeedSettings, Problem> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
     if name.len() > NAME_LEN_MAX || !name.bytes().all(is_plain) {
-        return Err(format!("a feed's name has up to {NAME_LEN_MAX} letters, digits, - and _"));
+        let reason = format!("a feed's name has up to {NAME_LEN_MAX} letters, digits, - and _");
+        return Err(Problem::unprocessable("invalid", reason));
     }
     let default = requested.url.as_ref().map(|_| HOUR_MS);
     let every_ms = requested.every_s.map(|seconds| seconds.saturating_mul(1_000)).or(default);
     if every_ms.is_some_and(|every| !(MINUTE_MS..=31 * DAY_MS).contains(&every)) {
-        return Err("every: from a minute to 31 days".into());
+        return Err(Problem::invalid_field("every", "from a minute to 31 days"));
     }
     let zeroes_missing = match &requested.missing {
         None | Some(OpenEnum::Known(MissingLevels::Keep)) => false,
         Some(OpenEnum::Known(MissingLevels::Zero)) => true,
         Some(OpenEnum::Unknown(other)) => {
-            return Err(format!("missing: {other:?} is neither keep nor zero"));
+            let reason = format!("{other:?} is neither keep nor zero");
+            return Err(Problem::invalid_field("missing", reason));
         }
     };
     let parts = [
@@ -161,7 +163,8 @@ fn settings(
     ];
     let reading = parts.map(Result::unwrap_or_default).join("&");
     if reading.len().max(requested.url.as_ref().map_or(0, String::len)) > TEXT_LEN_MAX {
-        return Err(format!("the URL has at most {TEXT_LEN_MAX} bytes, and so have the options"));
+        let reason = format!("the URL has at most {TEXT_LEN_MAX} bytes, and so have the options");
+        return Err(Problem::unprocessable("invalid", reason));
     }
     let (creates_skus, is_trusted) = (requested.new_skus, requested.never_hold);
     Ok(FeedSettings {
@@ -187,13 +190,14 @@ pub(super) async fn put(
 ) -> Result<Json<FeedDetails>, Problem> {
     admin.barrier().await?;
     admin.check_is_set_up()?;
-    let wrong = |reason: String| Problem::unprocessable("invalid", reason);
     let mut upload_path = None;
     let source =
         match (&request.url, find_feed(&admin, &name).ok().map(|feed| feed.settings.source)) {
             (Some(_), Some(source)) if request.url == urls::shown(&source) => source,
             (Some(url), _) => {
-                outbound::feed::request(url.trim()).map_err(wrong)?;
+                outbound::feed::request(url.trim()).map_err(|reason| {
+                    Problem::unprocessable("invalid", reason).with_field("url")
+                })?;
                 urls::seal(&admin, &name, url.trim()).await?
             }
             (None, Some(source)) if source.accepts_uploads() && !request.new_secret => source,
@@ -203,8 +207,7 @@ pub(super) async fn put(
                 FeedSource::Upload(Sha256::digest(secret).into())
             }
         };
-    commit_event(&admin, &name, FeedEvent::Put(settings(&name, &request, source).map_err(wrong)?))
-        .await?;
+    commit_event(&admin, &name, FeedEvent::Put(settings(&name, &request, source)?)).await?;
     if upload_path.is_some() {
         let created = AccessRequest::Created(CredentialId::Feed(name.clone()), None);
         // The address already works, and an error would lose its secret.

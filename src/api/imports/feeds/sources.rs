@@ -62,7 +62,7 @@ async fn take_upload(
         ));
     }
     let query: StockImportQuery = serde_urlencoded::from_str(head.uri.query().unwrap_or_default())
-        .map_err(|error| Problem::bad_request(error.to_string()))?;
+        .map_err(|error| Problem::bad_request(error.to_string()).with_named_field())?;
     let import = files::import(admin, name, &feed, false, None).await?;
     let received = spool::upload(&admin.config, body).await;
     if let Ok(bytes) = &received {

@@ -137,7 +137,7 @@ fn shelves_of(data: &Data, counts: &NewCounts) -> Result<Vec<ShelfCount>, Proble
     let mut reading = Reading::default();
     let is_code = |code: &str| !skus_of(data, code).is_empty();
     let read = sheets::list::read(counts.list.as_bytes(), &is_code, &mut reading);
-    let lines = read.map_err(|error| invalid(error.reason))?;
+    let lines = read.map_err(|error| invalid(error.reason).with_named_field())?;
     if let Some(error) = reading.errors.first() {
         return Err(invalid(format!("line {}: {}", error.line, error.reason)));
     } else if !(1..=STOCKTAKE_BATCH_MAX).contains(&lines.len()) {

@@ -89,7 +89,7 @@ pub fn named<T: Copy>(field: &str, word: &str, table: &[(&str, T)]) -> Result<T,
 }
 
 fn none_of(field: &str, word: &str, names: &[&str]) -> Problem {
-    Problem::bad_request(format!("{field}: {word:?} is none of {}", names.join(", ")))
+    Problem::bad_request(format!("{word:?} is none of {}", names.join(", "))).at(field)
 }
 
 /// A search for orders.

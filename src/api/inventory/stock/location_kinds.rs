@@ -116,16 +116,20 @@ pub(crate) async fn put(
     Path(location): Path<String>,
     Json(LocationEdit { kind }): Json<LocationEdit>,
 ) -> Result<Json<Confirmation>, Problem> {
-    let wrong = |reason: String| Problem::unprocessable("invalid", reason);
     let kind = match kind.known() {
         Some(LocationChoice::Own) => Some(LocationKind::Own),
         Some(LocationChoice::Supplier) => Some(LocationKind::Supplier),
         Some(LocationChoice::NotForSale) => Some(LocationKind::NotForSale),
         Some(LocationChoice::Automatic) => None,
-        None => return Err(wrong("kind: own, supplier, not_for_sale or automatic".into())),
+        None => {
+            return Err(Problem::invalid_field("kind", "own, supplier, not_for_sale or automatic"));
+        }
     };
     if !(1..=NAME_LEN_MAX).contains(&location.len()) {
-        return Err(wrong(format!("location: between 1 and {NAME_LEN_MAX} bytes")));
+        return Err(Problem::invalid_field(
+            "location",
+            format!("between 1 and {NAME_LEN_MAX} bytes"),
+        ));
     }
     admin.change(&Command::PutLocationKind { location, kind }).await?;
     Ok(view::DONE)

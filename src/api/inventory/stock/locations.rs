@@ -40,16 +40,16 @@ pub(crate) async fn put(
     let length = |name: &String| (1..=NAME_LEN_MAX).contains(&name.len());
     let different: BTreeSet<_> = locations.iter().map(|name| composed(name)).collect();
     let reason = if locations.len() > LOCATIONS_MAX {
-        format!("locations: {LOCATIONS_MAX} at the most")
+        format!("{LOCATIONS_MAX} at the most")
     } else if !locations.iter().all(length) {
-        format!("locations: each has 1 to {NAME_LEN_MAX} bytes")
+        format!("each has 1 to {NAME_LEN_MAX} bytes")
     } else if different.len() < locations.len() {
-        "locations: one is named twice".into()
+        "one is named twice".into()
     } else {
         admin.change(&Command::PutLocations(locations.clone())).await?;
         return Ok(Json(request));
     };
-    Err(Problem::unprocessable("invalid", reason))
+    Err(Problem::invalid_field("locations", reason))
 }
 
 /// The locations that have a level, or that a person or a channel names.
@@ -76,7 +76,7 @@ pub(crate) fn named(data: &Data) -> impl Iterator<Item = String> {
 /// Refuses a `sells_from` that names a location twice, or one that the ledger does not know.
 pub async fn check_sum(admin: &AdminApi, sum: &[String]) -> Result<(), Problem> {
     let wrong = |reason: String| Problem::unprocessable("sells_from", reason);
-    state::allocation::sums::check_sum(sum).map_err(wrong)?;
+    state::allocation::sums::check_sum(sum).map_err(|reason| wrong(reason).with_named_field())?;
     if sum.is_empty() {
         return Ok(());
     }
@@ -86,12 +86,24 @@ pub async fn check_sum(admin: &AdminApi, sum: &[String]) -> Result<(), Problem> 
     let of_erps = crate::erp::warehouses(admin);
     let checked = admin.read_state(move |frozen, _| {
         let mut locations = known_locations(&frozen.data);
-        locations.extend(of_erps.values().flatten().map(|at| frozen.data.location_named(at).to_string()));
-        let Some(unknown) = sum.iter().find(|at| !locations.contains(frozen.data.location_named(at))) else { return Ok(()) };
-        let some = locations.iter().take(NAMED_MAX).map(|at| format!("{at:?}")).collect::<Vec<_>>().join(", ");
+        locations.extend(
+            of_erps.values().flatten().map(|at| frozen.data.location_named(at).to_string()),
+        );
+        let Some(unknown) =
+            sum.iter().find(|at| !locations.contains(frozen.data.location_named(at)))
+        else {
+            return Ok(());
+        };
+        let some = locations
+            .iter()
+            .take(NAMED_MAX)
+            .map(|at| format!("{at:?}"))
+            .collect::<Vec<_>>()
+            .join(", ");
         Err(wrong(format!(
-            "sells_from: there is no location {unknown:?}. Count stock there first, or name one of {some}"
-        )))
+            "there is no location {unknown:?}. Count stock there first, or name one of {some}"
+        ))
+        .at("sells_from"))
     });
     checked.await
 }

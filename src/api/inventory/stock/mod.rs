@@ -156,8 +156,8 @@ fn takes(filters: &SkuFilters, data: &Data, sku: &str) -> bool {
 fn check_lengths(filters: &SkuFilters) -> Result<(), Problem> {
     for (name, text) in [("sku", &filters.sku), ("search", &filters.search)] {
         if text.as_ref().is_some_and(|text| text.len() > NAME_LEN_MAX) {
-            let reason = format!("{name}: at most {NAME_LEN_MAX} bytes");
-            return Err(Problem::unprocessable("too_long", reason));
+            let reason = format!("at most {NAME_LEN_MAX} bytes");
+            return Err(Problem::unprocessable("too_long", reason).at(name));
         }
     }
     Ok(())

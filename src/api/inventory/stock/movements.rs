@@ -47,7 +47,7 @@ pub(crate) async fn post(
     let request: MovementsRequest = body.json()?;
     if request.movements.is_empty() || request.movements.len() > REQUEST_MOVEMENTS_MAX {
         let max = REQUEST_MOVEMENTS_MAX;
-        return Err(Problem::bad_request(format!("movements: send between 1 and {max}")));
+        return Err(Problem::bad_request(format!("send between 1 and {max}")).at("movements"));
     }
     let ids: Vec<String> = request.movements.iter().map(|requested| requested.id.clone()).collect();
     let main = admin.read().state().data().locations.first().cloned();

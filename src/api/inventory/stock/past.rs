@@ -21,11 +21,11 @@ const LINES_MAX: usize = 50_000;
 /// Parses a time in the past, in milliseconds.
 pub(crate) fn moment(text: &str) -> Result<u64, Problem> {
     let at = clock::parse_rfc3339(text).map_err(|reason| {
-        Problem::unprocessable("invalid", format!("at: {reason} (a + is written as %2B)"))
+        Problem::invalid_field("at", format!("{reason} (a + is written as %2B)"))
     })?;
     if at > clock::now_ms() {
-        let reason = format!("at: {text:?} has not come yet by this server's clock");
-        return Err(Problem::unprocessable("invalid", reason));
+        let reason = format!("{text:?} has not come yet by this server's clock");
+        return Err(Problem::invalid_field("at", reason));
     }
     Ok(at)
 }
@@ -64,8 +64,8 @@ fn within(
         let newest = newest.map_err(|error| Problem::internal(error.to_string()))?;
         let newest = newest.ok_or_else(|| {
             let reason =
-                "at: too much was recorded since: read the movements, newest first, as far back";
-            Problem::unprocessable("too_far_back", reason)
+                "too much was recorded since: read the movements, newest first, as far back";
+            Problem::unprocessable("too_far_back", reason).at("at")
         })?;
         index = newest.max(index);
     }

@@ -47,8 +47,7 @@ pub(crate) const fn includes_archived(condition: StockCondition) -> bool {
 
 /// The condition that the filters ask for.
 pub(super) fn condition(filters: &SkuFilters) -> Result<Option<StockCondition>, Problem> {
-    let unknown =
-        || Problem::unprocessable("invalid", "only: out, low, oversold, unlinked or off_sale");
+    let unknown = || Problem::invalid_field("only", "out, low, oversold, unlinked or off_sale");
     filters.only.as_ref().map(|only| only.known().ok_or_else(unknown)).transpose()
 }
 
@@ -67,8 +66,9 @@ pub(crate) fn page(
         "sales" => SkuOrder::Sales,
         "days" => SkuOrder::DaysLeft,
         _ => {
-            let reason = "sort: sku, name, quantity, sales or days; with - before it, the highest comes first";
-            return Err(Problem::unprocessable("invalid", reason));
+            let reason =
+                "sku, name, quantity, sales or days; with - before it, the highest comes first";
+            return Err(Problem::invalid_field("sort", reason));
         }
     };
     let search = SkuSearch {

@@ -23,7 +23,7 @@ fn quota_size(limit: QuotaLimit) -> Result<Size, Problem> {
     match (limit.max, limit.percent) {
         (Some(units), None) => Ok(Size::Units(units)),
         (None, Some(percent)) => Ok(Size::Percent(percent)),
-        _ => Err(Problem::unprocessable("invalid", "escrow: send either max or percent")),
+        _ => Err(Problem::invalid_field("escrow", "send either max or percent")),
     }
 }
 
@@ -39,7 +39,8 @@ fn read_cost(text: &str) -> Result<i64, Problem> {
     if text.trim().is_empty() {
         return Ok(-1);
     }
-    sheets::money("cost", text).map_err(|reason| Problem::unprocessable("invalid", reason))
+    sheets::money("cost", text)
+        .map_err(|reason| Problem::unprocessable("invalid", reason).with_named_field())
 }
 
 /// Converts a listing for the state. Some kinds' ids may be given as bare numbers.

@@ -67,18 +67,16 @@ pub(super) fn valued_levels(
     let (mut end, mut merged) = (u64::MAX, MergedUnits::new());
     if let Some(day) = &query.day {
         let day = day.parse().ok().filter(|day| Some(*day) <= calendar.day(now_ms()));
-        let wrong =
-            || Problem::unprocessable("invalid", "day: today or earlier, such as 2026-12-31");
+        let wrong = || Problem::invalid_field("day", "today or earlier, such as 2026-12-31");
         end = day.and_then(|day| calendar.end_of(day)).ok_or_else(wrong)?;
         let failed = |error: HistoryError| Problem::internal(error.to_string());
         for (read, line) in
             history.between(history.first_after(end, *index).map_err(failed)?, *index).enumerate()
         {
             if read >= LINES_MAX {
-                return Err(Problem::unprocessable(
-                    "too_far_back",
-                    "day: too much has moved since",
-                ));
+                return Err(
+                    Problem::unprocessable("too_far_back", "too much has moved since").at("day")
+                );
             }
             let (index, movement, _) = line.map_err(failed)?;
             // A count or a movement that was entered later belongs to the day of its own time.

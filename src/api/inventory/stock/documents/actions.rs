@@ -62,22 +62,28 @@ fn verb_of(request: &DocumentRequest) -> Result<DocumentVerb, Problem> {
         Some(DocumentAction::Receive) => DocumentVerb::Receive,
         Some(DocumentAction::Close) => DocumentVerb::End(Ending::Closed),
         Some(DocumentAction::Cancel) => DocumentVerb::End(Ending::Cancelled),
-        None => return Err(invalid("action: write create, edit, receive, close or cancel")),
+        None => {
+            return Err(Problem::invalid_field(
+                "action",
+                "write create, edit, receive, close or cancel",
+            ));
+        }
     };
     let (is_new, lines) = (verb == DocumentVerb::Create, &request.lines);
-    let reason = if is_new && !(1..=NAME_LEN_MAX).contains(&request.reference.trim().len()) {
-        format!("reference: 1 to {NAME_LEN_MAX} bytes")
+    let (field, reason) = if is_new && !(1..=NAME_LEN_MAX).contains(&request.reference.trim().len())
+    {
+        ("reference", format!("1 to {NAME_LEN_MAX} bytes"))
     } else if request.supplier.as_ref().is_some_and(|name| name.len() > NAME_LEN_MAX) {
-        format!("supplier: at most {NAME_LEN_MAX} bytes")
+        ("supplier", format!("at most {NAME_LEN_MAX} bytes"))
     } else if lines.len() > RECEIPT_LINES_MAX || is_new && lines.iter().all(|one| one.quantity == 0)
     {
-        format!("lines: give 1 to {RECEIPT_LINES_MAX} with a quantity")
+        ("lines", format!("give 1 to {RECEIPT_LINES_MAX} with a quantity"))
     } else if matches!(verb, DocumentVerb::End(_)) && !lines.is_empty() {
-        "lines: this action ends all lines; edit the document to end some".into()
+        ("lines", "this action ends all lines; edit the document to end some".into())
     } else {
         return Ok(verb);
     };
-    Err(invalid(&reason))
+    Err(Problem::invalid_field(field, reason))
 }
 
 /// The command for a request, and its warning.
@@ -99,7 +105,7 @@ fn plan(
         return Err(Problem::unprocessable("rejected", reason));
     }
     let due = request.due.as_deref().map(str::parse::<jiff::civil::Date>).transpose();
-    let due = due.map_err(|_| invalid("due: write a day, such as 2027-01-31"))?;
+    let due = due.map_err(|_| Problem::invalid_field("due", "write a day, such as 2027-01-31"))?;
     let due = due.map(|day| day.to_string()).or(request.clear_due.then(String::new));
     let locations = known_locations(data);
     let lines = lines(data, document, request, &locations)?;
