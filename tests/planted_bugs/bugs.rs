@@ -106,8 +106,8 @@ pub(crate) static BUGS: &[Bug] = &[
     Bug {
         breaks: "a restarted node knows which deliveries it has seen",
         file: "src/state/rules/machine/load.rs",
-        right: "let mut state = Self::without_indexes(data);",
-        wrong: "data.seen = Default::default();\n        let mut state = Self::without_indexes(data);",
+        right: "Self::without_indexes(data)",
+        wrong: "data.seen = Default::default(); Self::without_indexes(data)",
         caught_by: REPLAY,
     },
     Bug {
@@ -191,8 +191,8 @@ pub(crate) static BUGS: &[Bug] = &[
     Bug {
         breaks: "a sale comes off the share of its channel, and nobody else's",
         file: "src/state/rules/stock/observing.rs",
-        right: "MovementKind::Grant => -1",
-        wrong: "MovementKind::Grant => if kind == MovementKind::Sale { return } else { -1 }",
+        right: "channel.is_some_and(|channel| !channel.definition.shows_on_hand())",
+        wrong: "kind != MovementKind::Sale && channel.is_some_and(|channel| !channel.definition.shows_on_hand())",
         caught_by: state("scripts::allocation::shares"),
     },
     Bug {
