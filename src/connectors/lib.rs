@@ -6,7 +6,7 @@
 //! | `parser` | its signature and its payloads. Pure: no socket, file or clock |
 //! | `source`, `connect` and the rest | the clients of its API |
 //!
-//! | shared modules | hold |
+//! | in `common/` | holds |
 //! | --- | --- |
 //! | `kind`, `settings` | the description of a kind; the keys of a channel |
 //! | `source`, `erp`, `places` | a channel as a source of orders and listings; as an ERP; its warehouses |
@@ -17,28 +17,14 @@
 //! | `api`, `account`, `token` | calls over HTTP, and the tokens that they carry |
 #![forbid(unsafe_code)]
 
-pub mod account;
 pub mod amazon;
-pub mod api;
-pub mod compared;
-pub mod connect;
+mod common;
 pub mod ebay;
-pub mod erp;
 pub mod generic;
-pub mod kind;
-pub mod lagging;
-pub mod managed;
 pub mod odoo;
-pub mod outcome;
-pub mod places;
-pub mod pushed;
-mod report;
-pub mod settings;
 pub mod shopify;
-pub mod source;
 #[cfg(test)]
 mod tests;
-pub mod token;
 pub mod walmart;
 pub mod woocommerce;
 
@@ -49,8 +35,13 @@ use sha2::{Digest, Sha256};
 use types::Key;
 use types::fact::Fact;
 
+use common::report;
 use settings::ChannelConfig;
 
+pub use common::{
+    account, api, compared, connect, erp, kind, lagging, managed, outcome, places, pushed,
+    settings, source, token,
+};
 pub use kind::ChannelKind;
 pub use outcome::{
     Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedResponse,

@@ -11,7 +11,7 @@ const SRC: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 const EXCEPTIONS: &[&str] = &[
     // The registry, and the typed keys that all kinds share.
     "connectors/lib.rs",
-    "connectors/settings/channel.rs",
+    "connectors/common/settings/channel.rs",
     // Replay must not depend on the registry, so the state has its own table.
     "state/types/channel/capabilities.rs",
     // The words by which plugins mark the orders that they copy from marketplaces.

@@ -1,8 +1,8 @@
 //! A seller's account whose calls carry a token and the headers that the channel requires.
 
-use super::PushError;
 use super::api::{ApiCall, ApiError, ChannelApi, HttpResponse};
 use super::token::{self, ApiToken};
+use crate::PushError;
 
 /// The account, with the parts that calls of all kinds share.
 pub struct Account {

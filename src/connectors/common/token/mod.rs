@@ -12,8 +12,8 @@ use serde::Deserialize;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use super::PushError;
 use super::api::{ApiCall, ApiError, ChannelApi, Credential, HttpResponse, NoResponse};
+use crate::PushError;
 use crate::settings::IssuedTokens;
 
 #[cfg(test)]

@@ -5,9 +5,9 @@ use serde_json::Value;
 use super::api::ApiError;
 
 /// Most pages of a list of places.
-pub(super) const PAGES_MAX: usize = 200;
+pub(crate) const PAGES_MAX: usize = 200;
 /// Places after which no further page is read: ten times as many as a channel may have in the ledger.
-pub(super) const PLACES_MAX: usize = 10 * types::limits::PLACES_MAX;
+pub(crate) const PLACES_MAX: usize = 10 * types::limits::PLACES_MAX;
 
 /// A place from which a channel sells or ships, as the channel lists it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub struct ListedPlace {
 }
 
 /// Parses a list of places. `read` returns `None` for a place of another shape, which makes the whole answer an error.
-pub(super) fn listed<T>(
+pub(crate) fn listed<T>(
     places: Option<&Value>,
     read: impl Fn(&Value) -> Option<T>,
 ) -> Result<Vec<T>, ApiError> {
@@ -34,13 +34,13 @@ pub(super) fn listed<T>(
 }
 
 /// The error for a list of places that goes on after [`PAGES_MAX`] pages or [`PLACES_MAX`] places.
-pub(super) fn endless() -> ApiError {
+pub(crate) fn endless() -> ApiError {
     ApiError::Unusable(format!(
         "the list of places has more than {PAGES_MAX} pages or {PLACES_MAX} places"
     ))
 }
 
 /// A text field of a place.
-pub(super) fn text(place: &Value, name: &str) -> Option<String> {
+pub(crate) fn text(place: &Value, name: &str) -> Option<String> {
     place.get(name)?.as_str().map(Into::into)
 }
