@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use types::fact::Fact;
 use types::limits::REASON_LEN_MAX;
@@ -43,13 +43,13 @@ impl OddLines {
     }
 
     /// Reads the lines that have the expected shape and valid values. `id` is the member with a line's id.
-    pub fn read<'a, Line: Deserialize<'a>, T>(
+    pub fn read<Line: DeserializeOwned, T>(
         &mut self,
-        lines: &'a [Value],
+        lines: &[Value],
         id: &str,
         read: impl Fn(Line) -> Result<T, String>,
     ) -> Vec<T> {
-        let one = |line: &'a Value| {
+        let one = |line: &Value| {
             let id = line.get(id).and_then(|id| json::shaped::<Scalar>(id).ok());
             self.take(
                 &id.as_ref().map_or("?".into(), Scalar::text),

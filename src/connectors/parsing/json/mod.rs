@@ -5,46 +5,51 @@
 //! | `size` | bounds the memory of a document before it is parsed |
 //! | `any` | checks a document without building it |
 //! | `noise` | finds the JSON between a byte order mark and warnings, or says what came instead |
-//! | `nulls` | reads `null` as an empty list |
+//! | `tree` | reads a type from a [`Value`], with `null` as an empty list |
 
 mod any;
 mod noise;
-mod nulls;
 mod size;
+mod tree;
 
 use serde::Deserialize;
-use serde::de::Error as _;
+use serde::de::{DeserializeOwned, Error as _};
 use serde_json::Value;
 use types::Amount;
 use types::limits::{NAME_LEN_MAX, ORDER_LINES_MAX, QUANTITY_MAX};
 
 pub use any::AnyJson;
 pub use noise::{describe, find};
-use nulls::NullAsList;
 pub use size::{VALUES_MAX, check_values, values};
+use tree::TreeDeserializer;
 
 /// Reads a body of at most [`VALUES_MAX`] values. The error says whether the body is too large, is not JSON or has an
 /// unexpected shape, and where. `serde_json` limits the nesting to 128 levels. A member that is a list may be `null`.
 pub fn read<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, String> {
     check_values(body, VALUES_MAX)?;
-    let reason = |error: serde_json::Error| {
-        let category = if error.is_data() { "unexpected shape" } else { "bad JSON" };
-        format!("{category}: {error}")
-    };
-    // Few bodies have such a `null`, and the others need no tree.
-    serde_json::from_slice(body).or_else(|error| {
-        if !is_null_list(&error) {
-            return Err(reason(error));
+    match serde_json::from_slice(body) {
+        Ok(value) => Ok(value),
+        Err(error) => {
+            let tree = tree_with_null_list(body, &error)?;
+            T::deserialize(TreeDeserializer::new(&tree)).map_err(|error| reason(&error))
         }
-        match serde_json::from_slice(body).map_err(reason)? {
-            Value::Null => Err(reason(error)),
-            tree => T::deserialize(NullAsList(&tree)).map_err(reason),
-        }
-    })
+    }
 }
 
-fn is_null_list(error: &serde_json::Error) -> bool {
-    error.to_string().starts_with("invalid type: null, expected a sequence")
+/// The tree of a body that failed because a member is `null` and not a list. Few bodies have one, and the others need no tree.
+fn tree_with_null_list(body: &[u8], error: &serde_json::Error) -> Result<Value, String> {
+    if !error.to_string().starts_with("invalid type: null, expected a sequence") {
+        return Err(reason(error));
+    }
+    match serde_json::from_slice(body).map_err(|error| reason(&error))? {
+        Value::Null => Err(reason(error)),
+        tree => Ok(tree),
+    }
+}
+
+fn reason(error: &serde_json::Error) -> String {
+    let category = if error.is_data() { "unexpected shape" } else { "bad JSON" };
+    format!("{category}: {error}")
 }
 
 /// Checks that a quantity of units is one that an order or a reading may have.
@@ -79,12 +84,24 @@ pub fn shortened(text: &str) -> String {
 
 /// A value that a channel sometimes writes as a number and sometimes as text.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(untagged)]
+#[serde(try_from = "Value")]
 pub enum Scalar {
     /// `2`, `2.0`.
     Number(serde_json::Number),
     /// `"2"`, `"2.0"`, `"anything"`.
     Text(String),
+}
+
+impl TryFrom<Value> for Scalar {
+    type Error = &'static str;
+
+    fn try_from(value: Value) -> Result<Self, Self::Error> {
+        match value {
+            Value::Number(number) => Ok(Self::Number(number)),
+            Value::String(text) => Ok(Self::Text(text)),
+            _ => Err("data did not match any variant of untagged enum Scalar"),
+        }
+    }
 }
 
 impl Scalar {
@@ -198,12 +215,9 @@ impl Measure {
 }
 
 /// Converts a [`Value`] to a type. A member that is a list may be `null`.
-pub fn shaped<'a, T: Deserialize<'a>>(value: &'a Value) -> Result<T, String> {
-    let read = T::deserialize(value).or_else(|error| {
-        let is_member = is_null_list(&error) && !value.is_null();
-        if is_member { T::deserialize(NullAsList(value)) } else { Err(error) }
-    });
-    read.map_err(|error| format!("unexpected shape: {error}"))
+pub fn shaped<T: DeserializeOwned>(value: &Value) -> Result<T, String> {
+    T::deserialize(TreeDeserializer::new(value))
+        .map_err(|error| format!("unexpected shape: {error}"))
 }
 
 /// Deserialises the lines of an order: the one list that may not be `null`. An order without lines would give all its
