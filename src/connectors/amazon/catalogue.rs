@@ -142,17 +142,15 @@ impl AmazonOrders {
         let Some(marketplace) = settings.marketplaces.get(index) else {
             return Ok(ChangedProducts::default());
         };
-        let call = || {
-            let call = ApiCall::get(ITEMS)
-                .segment(&settings.seller_id)
-                .query("marketplaceIds", marketplace)
-                .query("includedData", INCLUDED_DATA)
-                .query("lastUpdatedAfter", &runtime::clock::rfc3339(since_ms))
-                .query("sortBy", "createdDate")
-                .query("sortOrder", "DESC")
-                .query("pageSize", "20");
-            token.iter().fold(call, |call, token| call.query("pageToken", token))
-        };
+        let call = ApiCall::get(ITEMS)
+            .segment(&settings.seller_id)
+            .query("marketplaceIds", marketplace)
+            .query("includedData", INCLUDED_DATA)
+            .query("lastUpdatedAfter", &runtime::clock::rfc3339(since_ms))
+            .query("sortBy", "createdDate")
+            .query("sortOrder", "DESC")
+            .query("pageSize", "20")
+            .optional_query("pageToken", token.as_deref());
         let body = self.account.send(call).await?.success()?;
         let mut page = listings(&body).map_err(ApiError::Unreadable)?;
         let following = (index + 1 < settings.marketplaces.len()).then_some((index + 1, None));
@@ -176,10 +174,11 @@ impl AmazonOrders {
         }
         let settings = &self.catalogue.settings;
         for marketplace in &settings.marketplaces {
-            let call = || {
-                let call = ApiCall::get(ITEMS).segment(&settings.seller_id).segment(sku);
-                call.query("marketplaceIds", marketplace).query("includedData", STATUS_DATA)
-            };
+            let call = ApiCall::get(ITEMS)
+                .segment(&settings.seller_id)
+                .segment(sku)
+                .query("marketplaceIds", marketplace)
+                .query("includedData", STATUS_DATA);
             let response = self.account.send(call).await?;
             if matches!(response.status.as_u16(), 400 | 404) {
                 continue;
@@ -198,10 +197,11 @@ impl AmazonOrders {
         let (mut missing, mut fulfilled) = (LookupResult::Unknown, None);
         if is_id(sku) {
             for marketplace in &settings.marketplaces {
-                let call = || {
-                    let call = ApiCall::get(ITEMS).segment(&settings.seller_id).segment(sku);
-                    call.query("marketplaceIds", marketplace).query("includedData", INCLUDED_DATA)
-                };
+                let call = ApiCall::get(ITEMS)
+                    .segment(&settings.seller_id)
+                    .segment(sku)
+                    .query("marketplaceIds", marketplace)
+                    .query("includedData", INCLUDED_DATA);
                 let response = self.account.send(call).await?;
                 match (response.status.as_u16(), complaint(&response)) {
                     (404, Some(reason)) if reason.contains("SKU") => {
@@ -249,7 +249,7 @@ impl ReportApi for MarketplaceReports<'_> {
             "marketplaceIds": [self.marketplace],
             "reportOptions": { "preferredReportDocumentLocale": "en_US" },
         });
-        let response = self.orders.account.send(|| ApiCall::post(REPORTS).json(&request)).await?;
+        let response = self.orders.account.send(ApiCall::post(REPORTS).json(&request)).await?;
         Ok(parsed::<Created>(response)?.report_id)
     }
 
@@ -260,7 +260,7 @@ impl ReportApi for MarketplaceReports<'_> {
             processing_status: String,
             report_document_id: Option<String>,
         }
-        let response = self.orders.account.send(|| ApiCall::get(REPORTS).segment(report)).await?;
+        let response = self.orders.account.send(ApiCall::get(REPORTS).segment(report)).await?;
         let report: Report = parsed(response)?;
         Ok(match (report.processing_status.as_str(), report.report_document_id) {
             ("DONE", Some(document)) => ReportStatus::Ready(document),
@@ -276,8 +276,7 @@ impl ReportApi for MarketplaceReports<'_> {
         struct Document {
             url: String,
         }
-        let response =
-            self.orders.account.send(|| ApiCall::get(DOCUMENTS).segment(document)).await?;
+        let response = self.orders.account.send(ApiCall::get(DOCUMENTS).segment(document)).await?;
         let Document { url } = parsed(response)?;
         download(&url, &self.orders.catalogue.settings.base_url, STORAGE, &REPORT).await
     }

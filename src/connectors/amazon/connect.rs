@@ -174,7 +174,7 @@ impl AmazonOrders {
         given: Option<&[String]>,
         result: &mut Examination,
     ) -> Result<Option<String>, ApiError> {
-        let response = self.account.send(|| ApiCall::get(PARTICIPATIONS)).await?;
+        let response = self.account.send(ApiCall::get(PARTICIPATIONS)).await?;
         if response.status == 403 {
             if given.is_none() {
                 let role = add_role("Selling Partner Insights");
@@ -221,11 +221,11 @@ impl AmazonOrders {
         marketplace: &str,
         result: &mut Examination,
     ) -> Result<(), ApiError> {
-        let search = || {
-            let call = ApiCall::get(ITEMS).segment(&seller.seller_id);
-            let call = call.query("marketplaceIds", marketplace);
-            call.query("identifiers", "stockraft").query("identifiersType", "SKU")
-        };
+        let search = ApiCall::get(ITEMS)
+            .segment(&seller.seller_id)
+            .query("marketplaceIds", marketplace)
+            .query("identifiers", "stockraft")
+            .query("identifiersType", "SKU");
         let response = self.account.send(search).await?;
         if matches!(response.status.as_u16(), 400 | 403) {
             let role = add_role("Product Listing");

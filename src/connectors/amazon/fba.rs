@@ -45,15 +45,13 @@ impl AmazonOrders {
         listing: Option<&str>,
         token: Option<String>,
     ) -> Result<ManagedPage, ApiError> {
-        let call = || {
-            let call = ApiCall::get(PATH)
-                .query("details", "true")
-                .query("granularityType", "Marketplace")
-                .query("granularityId", marketplace)
-                .query("marketplaceIds", marketplace);
-            let call = listing.iter().fold(call, |call, sku| call.query("sellerSku", sku));
-            token.iter().fold(call, |call, token| call.query("nextToken", token))
-        };
+        let call = ApiCall::get(PATH)
+            .query("details", "true")
+            .query("granularityType", "Marketplace")
+            .query("granularityId", marketplace)
+            .query("marketplaceIds", marketplace)
+            .optional_query("sellerSku", listing)
+            .optional_query("nextToken", token.as_deref());
         summaries(&self.account.send(call).await?.success()?).map_err(ApiError::Unreadable)
     }
 }

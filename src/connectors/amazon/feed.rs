@@ -113,7 +113,7 @@ impl AmazonClient {
         let mut types: Vec<Result<String, RowOutcome>> = types.collect();
         let request = json!({ "contentType": CONTENT_TYPE });
         // A document changes nothing until a feed is created from it.
-        let document = self.send_request(|| ApiCall::post(DOCUMENTS).json(&request)).await;
+        let document = self.send_request(ApiCall::post(DOCUMENTS).json(&request)).await;
         let document: Document = document.map_err(unset)?;
         // That may have taken minutes. Leave out rows with a newer push.
         for (row, product_type) in rows.iter().zip(&mut types) {
@@ -162,8 +162,7 @@ impl AmazonClient {
             "marketplaceIds": [marketplace],
             "inputFeedDocumentId": document.feed_document_id,
         });
-        let created: Created = match self.send_request(|| ApiCall::post(FEEDS).json(&request)).await
-        {
+        let created: Created = match self.send_request(ApiCall::post(FEEDS).json(&request)).await {
             Err(PushError::Unknown(reason)) => {
                 tracing::warn!(why = reason, "nobody knows whether a feed was made");
                 return Ok(FeedResult::Unknown);
@@ -180,7 +179,7 @@ impl AmazonClient {
     async fn finished(&self, id: &str) -> FeedResult {
         let (mut pauses, mut wait) = (self.feeds.begin(), Duration::ZERO);
         while pauses.pause(wait).await {
-            let feed: Feed = match self.send_request(|| ApiCall::get(FEEDS).segment(id)).await {
+            let feed: Feed = match self.send_request(ApiCall::get(FEEDS).segment(id)).await {
                 Ok(feed) => feed,
                 Err(error) => {
                     wait = wait_of(&error);
@@ -227,7 +226,7 @@ impl AmazonClient {
 
     async fn download(&self, document: &str) -> Result<Report, PushError> {
         let document: Document =
-            self.send_request(|| ApiCall::get(DOCUMENTS).segment(document)).await?;
+            self.send_request(ApiCall::get(DOCUMENTS).segment(document)).await?;
         let (storage, target) = self.storage(&document.url)?;
         let body = taken(storage.send(ApiCall::get(&target)).await?)?;
         let body = match document.compression_algorithm.as_deref() {
@@ -257,7 +256,7 @@ impl AmazonClient {
     /// The parsed answer to a call, if it succeeded.
     async fn send_request<T: serde::de::DeserializeOwned>(
         &self,
-        call: impl Fn() -> ApiCall + Send + Sync,
+        call: ApiCall,
     ) -> Result<T, PushError> {
         let response: HttpResponse = self.account.change(call).await?;
         if response.status.is_client_error()

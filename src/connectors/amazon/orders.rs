@@ -36,7 +36,7 @@ impl AmazonOrders {
 
     /// One order; `None` if Amazon does not know it. One call in two seconds is allowed.
     pub async fn order(&self, id: &str) -> Result<Option<Bytes>, ApiError> {
-        self.send(|| ApiCall::get(PATH).segment(id)).await?.body_if_found()
+        self.send(ApiCall::get(PATH).segment(id)).await?.body_if_found()
     }
 
     /// One page of the orders changed since a time. `page` is the token of the previous page with the same `since_ms`,
@@ -70,26 +70,19 @@ impl AmazonOrders {
         statuses: Option<&str>,
         page: Option<&str>,
     ) -> Result<Bytes, ApiError> {
-        let call = || {
-            let call = ApiCall::get(PATH)
-                .query(time_filter, &clock::rfc3339(since_ms))
-                .query("marketplaceIds", &self.marketplaces)
-                // Orders that Amazon ships move no stock here, and would use up the few pages that are allowed.
-                .query("fulfilledBy", "MERCHANT")
-                .query("maxResultsPerPage", &PAGE.to_string());
-            let call = statuses
-                .into_iter()
-                .fold(call, |call, list| call.query("fulfillmentStatuses", list));
-            page.into_iter().fold(call, |call, page| call.query("paginationToken", page))
-        };
+        let call = ApiCall::get(PATH)
+            .query(time_filter, &clock::rfc3339(since_ms))
+            .query("marketplaceIds", &self.marketplaces)
+            // Orders that Amazon ships move no stock here, and would use up the few pages that are allowed.
+            .query("fulfilledBy", "MERCHANT")
+            .query("maxResultsPerPage", &PAGE.to_string())
+            .optional_query("fulfillmentStatuses", statuses)
+            .optional_query("paginationToken", page);
         self.send(call).await?.success()
     }
 
-    async fn send(
-        &self,
-        call: impl Fn() -> ApiCall + Send + Sync,
-    ) -> Result<HttpResponse, ApiError> {
-        self.account.send(|| call().query("includedData", INCLUDED_DATA)).await
+    async fn send(&self, call: ApiCall) -> Result<HttpResponse, ApiError> {
+        self.account.send(call.query("includedData", INCLUDED_DATA)).await
     }
 }
 

@@ -13,11 +13,7 @@ impl AmazonOrders {
     pub async fn places(&self) -> Result<Vec<ListedPlace>, ApiError> {
         let (mut places, mut page) = (Vec::new(), None);
         for _ in 0..PAGES_MAX {
-            let call = || {
-                let page: Option<&String> = page.as_ref();
-                page.into_iter()
-                    .fold(ApiCall::get(PATH), |call, page| call.query("nextPageToken", page))
-            };
+            let call = ApiCall::get(PATH).optional_query("nextPageToken", page.as_deref());
             let body = self.account.send(call).await?.success()?;
             let response: Value = serde_json::from_slice(&body).unwrap_or_default();
             // The list is optional, and missing for a seller without supply sources.

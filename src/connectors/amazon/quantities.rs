@@ -184,10 +184,11 @@ impl AmazonClient {
         // Other than `replace` it leaves lead times and restock dates as they are.
         let patch = json!({ "op": "merge", "path": AVAILABILITY, "value": availability(row) });
         let body = json!({ "productType": product_type, "patches": [patch] });
-        let call = || {
-            let call = ApiCall::patch(ITEMS).segment(&self.seller_id).segment(&row.place.listing);
-            call.query("marketplaceIds", self.marketplace(&row.place)).json(&body)
-        };
+        let call = ApiCall::patch(ITEMS)
+            .segment(&self.seller_id)
+            .segment(&row.place.listing)
+            .query("marketplaceIds", self.marketplace(&row.place))
+            .json(&body);
         self.recent.expect(row);
         let response = self.account.change(call).await?;
         if let Some(gap) = stated_gap(&response) {
@@ -262,14 +263,13 @@ impl AmazonClient {
         let mut items = BTreeMap::new();
         if let Some(first) = listed.first() {
             let skus: Vec<&str> = listed.iter().map(|address| address.listing.as_str()).collect();
-            let call = || {
-                let call = ApiCall::get(ITEMS).segment(&self.seller_id);
-                call.query("marketplaceIds", self.marketplace(first))
-                    .query("identifiers", &skus.join(","))
-                    .query("identifiersType", "SKU")
-                    .query("includedData", data)
-                    .query("pageSize", &READS_MAX.to_string())
-            };
+            let call = ApiCall::get(ITEMS)
+                .segment(&self.seller_id)
+                .query("marketplaceIds", self.marketplace(first))
+                .query("identifiers", &skus.join(","))
+                .query("identifiersType", "SKU")
+                .query("includedData", data)
+                .query("pageSize", &READS_MAX.to_string());
             let body = taken(self.read_call(call).await?)?;
             let found: Found = read(&body)?;
             let requested =
@@ -281,10 +281,11 @@ impl AmazonClient {
         }
         single.extend(listed.into_iter().filter(|address| !items.contains_key(&self.key(address))));
         for address in single {
-            let call = || {
-                let call = ApiCall::get(ITEMS).segment(&self.seller_id).segment(&address.listing);
-                call.query("marketplaceIds", self.marketplace(address)).query("includedData", data)
-            };
+            let call = ApiCall::get(ITEMS)
+                .segment(&self.seller_id)
+                .segment(&address.listing)
+                .query("marketplaceIds", self.marketplace(address))
+                .query("includedData", data);
             let response = self.read_call(call).await?;
             if response.status.as_u16() == 404 && complaint(&response).is_some() {
                 continue;
@@ -296,10 +297,7 @@ impl AmazonClient {
     }
 
     /// Makes a call that only reads. If one of several listings makes it fail, smaller calls find that one.
-    async fn read_call(
-        &self,
-        call: impl Fn() -> ApiCall + Send + Sync,
-    ) -> Result<HttpResponse, PushError> {
+    async fn read_call(&self, call: ApiCall) -> Result<HttpResponse, PushError> {
         let response = self.account.send(call).await?;
         match complaint(&response) {
             Some(reason) if response.status.as_u16() == 400 => Err(PushError::Suspect(reason)),

@@ -90,10 +90,10 @@ impl AmazonOrders {
         };
         let grant = TokenGrant::ClientCredentials { scope: Some(SCOPE.into()) };
         let application = account_with(&settings, grant).map_err(ApiError::Unusable)?;
-        let response = application.send(|| ApiCall::get(DESTINATIONS)).await?;
+        let response = application.send(ApiCall::get(DESTINATIONS)).await?;
         let mut all = parsed::<Answered<Vec<Destination>>>(response)?.payload.into_iter();
         let own = all.find(|one| one.resource.sqs.as_ref().is_some_and(|queue| queue.arn == arn));
-        let get = || ApiCall::get(SUBSCRIPTION).query("payloadVersion", VERSION);
+        let get = ApiCall::get(SUBSCRIPTION).query("payloadVersion", VERSION);
         let response = self.account.send(get).await?;
         if response.status == 403 {
             return missing(NO_ROLE.into());
@@ -120,7 +120,7 @@ impl AmazonOrders {
         } else {
             let queue = json!({ "sqs": { "arn": arn } });
             let body = json!({ "name": destination_name(&arn), "resourceSpecification": queue });
-            let response = application.send(|| ApiCall::post(DESTINATIONS).json(&body)).await?;
+            let response = application.send(ApiCall::post(DESTINATIONS).json(&body)).await?;
             match parsed::<Answered<Destination>>(response) {
                 Err(ApiError::Refused(reason) | ApiError::Unauthorised(Denial { reason, .. })) => {
                     return missing(format!("Amazon refuses the queue ({reason}). {POLICY}"));
@@ -129,7 +129,7 @@ impl AmazonOrders {
             }
         };
         let body = json!({ "payloadVersion": VERSION, "destinationId": destination.id });
-        match self.account.send(|| ApiCall::post(SUBSCRIPTION).json(&body)).await?.success() {
+        match self.account.send(ApiCall::post(SUBSCRIPTION).json(&body)).await?.success() {
             Err(ApiError::Unauthorised(_)) => missing(NO_ROLE.into()),
             made => made.map(|_| Subscriptions { made: vec![TOPIC.into()], ..Default::default() }),
         }
@@ -142,11 +142,11 @@ async fn unsubscribe(
     subscription: Option<Subscription>,
 ) -> Result<(), ApiError> {
     if let Some(own) = subscription {
-        let call = || ApiCall::delete(SUBSCRIPTION).segment(&own.subscription_id);
+        let call = ApiCall::delete(SUBSCRIPTION).segment(&own.subscription_id);
         application.send(call).await?.body_if_found()?;
     }
     if let Some(own) = destination {
-        let response = application.send(|| ApiCall::delete(DESTINATIONS).segment(&own.id)).await?;
+        let response = application.send(ApiCall::delete(DESTINATIONS).segment(&own.id)).await?;
         // A destination stays while other subscriptions use it.
         if !matches!(response.status.as_u16(), 403 | 409) {
             response.body_if_found()?;

@@ -23,19 +23,13 @@ impl Account {
     }
 
     /// Makes a call that changes nothing.
-    pub async fn send(
-        &self,
-        call: impl Fn() -> ApiCall + Send + Sync,
-    ) -> Result<HttpResponse, ApiError> {
-        self.token.call(&self.api, |token| (self.dress)(call(), token)).await
+    pub async fn send(&self, call: ApiCall) -> Result<HttpResponse, ApiError> {
+        self.token.call(&self.api, |token| (self.dress)(call.clone(), token)).await
     }
 
     /// Makes a call that changes something.
-    pub async fn change(
-        &self,
-        call: impl Fn() -> ApiCall + Send + Sync,
-    ) -> Result<HttpResponse, PushError> {
-        self.token.change(&self.api, |token| (self.dress)(call(), token)).await
+    pub async fn change(&self, call: ApiCall) -> Result<HttpResponse, PushError> {
+        self.token.change(&self.api, |token| (self.dress)(call.clone(), token)).await
     }
 
     /// See [`ChannelApi::next_query`].

@@ -86,7 +86,7 @@ impl Ebay {
         let cursor = if let Some(cursor) = cursor {
             serde_json::from_str(cursor).map_err(|_| ApiError::Refused("no such page".into()))?
         } else {
-            let call = || ApiCall::get("/sell/inventory/v1/inventory_item").query("limit", "1");
+            let call = ApiCall::get("/sell/inventory/v1/inventory_item").query("limit", "1");
             let total = catalogue::total(&self.of_seller(call).await?.success()?);
             let has_inventory = total.map_err(ApiError::Unreadable)? > 0;
             Cursor { page: ListPage::first(), done: 0, has_inventory }
@@ -294,8 +294,7 @@ impl Ebay {
         while let Some(part) = parts.pop().filter(|part| !part.is_empty()) {
             let requests: Vec<Value> = part.iter().map(|sku| json!({ "sku": sku })).collect();
             let body = json!({ "requests": requests });
-            let response =
-                self.of_seller(|| ApiCall::post(GET).harmless_if(true).json(&body)).await?;
+            let response = self.of_seller(ApiCall::post(GET).harmless_if(true).json(&body)).await?;
             // If no SKU is known, the results may come with an error's status.
             let is_refused =
                 matches!(response.status, StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND);
@@ -325,7 +324,7 @@ impl Ebay {
         if let Some(offer) = cached.filter(|offer| Some(&offer.item) == item) {
             return Ok(vec![offer]);
         }
-        let call = || ApiCall::get("/sell/inventory/v1/offer").query("sku", sku);
+        let call = ApiCall::get("/sell/inventory/v1/offer").query("sku", sku);
         let offers =
             self.of_seller(call).await?.body_if_found()?.map(|body| catalogue::offers(&body));
         let offers = offers.transpose().map_err(ApiError::Unreadable)?.unwrap_or_default();

@@ -161,7 +161,7 @@ impl Ebay {
     ) -> Result<(), ApiError> {
         let items = self.count("/sell/inventory/v1/inventory_item").await?;
         // A token with `sell.inventory.readonly` reads too. An update without rows changes nothing.
-        let no_rows = || ApiCall::post(SET).json(&json!({ "requests": [] }));
+        let no_rows = ApiCall::post(SET).json(&json!({ "requests": [] }));
         if items.is_none() || self.of_seller(no_rows).await?.status == 403 {
             result.add_error(
                 "the token lacks the scope sell.inventory, for quantities",
@@ -200,7 +200,7 @@ impl Ebay {
         result: &mut Examination,
     ) -> Result<(), ApiError> {
         let polls = "eBay cannot send notifications, so polls find the sales";
-        if self.of_seller(|| ApiCall::get(SUBSCRIPTIONS)).await?.status == 403 {
+        if self.of_seller(ApiCall::get(SUBSCRIPTIONS)).await?.status == 403 {
             result.warn(polls, NO_SCOPE);
         }
         if given.get("api.alert_email").is_none() && !self.has_alert_address().await? {
@@ -211,7 +211,7 @@ impl Ebay {
 
     /// The number of records in a list; `None` if the token lacks its scope.
     async fn count(&self, path: &str) -> Result<Option<u64>, ApiError> {
-        let response = self.of_seller(|| ApiCall::get(path).query("limit", "1")).await?;
+        let response = self.of_seller(ApiCall::get(path).query("limit", "1")).await?;
         if response.status == 403 {
             return Ok(None);
         }

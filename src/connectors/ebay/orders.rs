@@ -84,7 +84,7 @@ impl Ebay {
 
     /// One order; `None` if eBay does not know it.
     pub async fn order(&self, id: &str) -> Result<Option<Bytes>, ApiError> {
-        self.of_seller(|| ApiCall::get(PATH).segment(id)).await?.body_if_found()
+        self.of_seller(ApiCall::get(PATH).segment(id)).await?.body_if_found()
     }
 
     /// One page of the orders changed since a time, at most two years ago. A later page may repeat some.
@@ -100,11 +100,10 @@ impl Ebay {
             }
         };
         let (filter, offset) = (span.filter(), span.offset.to_string());
-        let call = || {
-            let call =
-                ApiCall::get(PATH).query("filter", &filter).query("limit", &PAGE.to_string());
-            call.query("offset", &offset)
-        };
+        let call = ApiCall::get(PATH)
+            .query("filter", &filter)
+            .query("limit", &PAGE.to_string())
+            .query("offset", &offset);
         let body = self.of_seller(call).await?.success()?;
         let next = span.after(&body)?.map(|span| span.name());
         Ok(ChangesPage { body, next })
@@ -112,30 +111,21 @@ impl Ebay {
 
     /// The record of a public key; `None` if there is none with this id.
     pub async fn public_key(&self, id: &str) -> Result<Option<Bytes>, ApiError> {
-        let call = || ApiCall::get("/commerce/notification/v1/public_key").segment(id);
+        let call = ApiCall::get("/commerce/notification/v1/public_key").segment(id);
         self.of_application(call).await?.body_if_found()
     }
 
-    pub(super) async fn of_application(
-        &self,
-        call: impl Fn() -> ApiCall + Send + Sync,
-    ) -> Result<HttpResponse, ApiError> {
-        self.application.call(&self.api, |token| rest_call(call(), token)).await
+    pub(super) async fn of_application(&self, call: ApiCall) -> Result<HttpResponse, ApiError> {
+        self.application.call(&self.api, |token| rest_call(call.clone(), token)).await
     }
 
-    pub(super) async fn of_seller(
-        &self,
-        call: impl Fn() -> ApiCall + Send + Sync,
-    ) -> Result<HttpResponse, ApiError> {
-        self.seller()?.call(&self.api, |token| rest_call(call(), token)).await
+    pub(super) async fn of_seller(&self, call: ApiCall) -> Result<HttpResponse, ApiError> {
+        self.seller()?.call(&self.api, |token| rest_call(call.clone(), token)).await
     }
 
     /// Makes a call that changes something of the seller.
-    pub(super) async fn change(
-        &self,
-        call: impl Fn() -> ApiCall + Send + Sync,
-    ) -> Result<HttpResponse, PushError> {
-        self.seller()?.change(&self.api, |token| rest_call(call(), token)).await
+    pub(super) async fn change(&self, call: ApiCall) -> Result<HttpResponse, PushError> {
+        self.seller()?.change(&self.api, |token| rest_call(call.clone(), token)).await
     }
 
     pub(super) fn seller(&self) -> Result<&ApiToken, ApiError> {

@@ -115,7 +115,7 @@ impl Ebay {
         match subscription {
             Some(_) if is_on => {}
             Some(off) => {
-                let call = || ApiCall::post(SUBSCRIPTIONS).segment(&off.id).segment("enable");
+                let call = ApiCall::post(SUBSCRIPTIONS).segment(&off.id).segment("enable");
                 self.alter(Caller::Seller, call).await?.success()?;
             }
             None => self.create_subscription(endpoint).await?,
@@ -127,7 +127,7 @@ impl Ebay {
 
     /// Returns true if the application has an address for alerts.
     pub(super) async fn has_alert_address(&self) -> Result<bool, ApiError> {
-        Ok(self.of_application(|| ApiCall::get(CONFIG)).await?.body_if_found()?.is_some())
+        Ok(self.of_application(ApiCall::get(CONFIG)).await?.body_if_found()?.is_some())
     }
 
     /// Gives the application the channel's address for alerts, unless it has one. Returns true if it has one now.
@@ -137,7 +137,7 @@ impl Ebay {
         }
         let email = channel.api.as_ref().and_then(|api| api.alert_email.as_ref());
         let Some(email) = email else { return Ok(false) };
-        let call = || ApiCall::put(CONFIG).json(&json!({ "alertEmail": email }));
+        let call = ApiCall::put(CONFIG).json(&json!({ "alertEmail": email }));
         self.alter(Caller::Application, call).await?.success().map(|_| true)
     }
 
@@ -155,7 +155,7 @@ impl Ebay {
             "deliveryConfig": { "endpoint": endpoint, "verificationToken": token },
         });
         let update = |id: &String| ApiCall::put(DESTINATIONS).segment(id);
-        let call = || id.map_or_else(|| ApiCall::post(DESTINATIONS), update).json(&body);
+        let call = id.map_or_else(|| ApiCall::post(DESTINATIONS), update).json(&body);
         self.alter(Caller::Application, call).await?.success().map(drop)
     }
 
@@ -168,7 +168,7 @@ impl Ebay {
             // The version that the parser reads.
             "payload": { "format": "JSON", "schemaVersion": "1.0", "deliveryProtocol": "HTTPS" },
         });
-        let call = || ApiCall::post(SUBSCRIPTIONS).json(&body);
+        let call = ApiCall::post(SUBSCRIPTIONS).json(&body);
         self.alter(Caller::Seller, call).await?.success().map(drop)
     }
 
@@ -178,11 +178,11 @@ impl Ebay {
         subscription: Option<Subscription>,
     ) -> Result<(), ApiError> {
         if let Some(own) = subscription {
-            let call = || ApiCall::delete(SUBSCRIPTIONS).segment(&own.id);
+            let call = ApiCall::delete(SUBSCRIPTIONS).segment(&own.id);
             self.alter(Caller::Seller, call).await?.body_if_found()?;
         }
         if let Some(own) = destination {
-            let call = || ApiCall::delete(DESTINATIONS).segment(&own.id);
+            let call = ApiCall::delete(DESTINATIONS).segment(&own.id);
             let response = self.alter(Caller::Application, call).await?;
             // A destination stays while other topics use it.
             if response.status != 409 {
@@ -201,7 +201,7 @@ impl Ebay {
     async fn listed(&self, caller: Caller, path: &str) -> Result<Listed, ApiError> {
         let (mut all, mut query) = (Listed::default(), "limit=100".to_owned());
         for _ in 0..PAGES_MAX {
-            let call = || ApiCall::get(path).ready_query(&query);
+            let call = ApiCall::get(path).ready_query(&query);
             let response = match caller {
                 Caller::Application => self.of_application(call).await,
                 Caller::Seller => self.of_seller(call).await,
@@ -218,15 +218,11 @@ impl Ebay {
     }
 
     /// Makes a call that changes something. eBay answers 201 without a body, which the client for JSON would refuse.
-    async fn alter(
-        &self,
-        caller: Caller,
-        call: impl Fn() -> ApiCall + Send + Sync,
-    ) -> Result<HttpResponse, ApiError> {
+    async fn alter(&self, caller: Caller, call: ApiCall) -> Result<HttpResponse, ApiError> {
         let token = match caller {
             Caller::Application => &self.application,
             Caller::Seller => self.seller()?,
         };
-        token.call(&self.trading, |token| call().bearer(token)).await
+        token.call(&self.trading, |token| call.clone().bearer(token)).await
     }
 }

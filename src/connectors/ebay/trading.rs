@@ -149,7 +149,7 @@ impl Ebay {
                 .header("X-EBAY-API-SITEID", &site.to_string())
                 .body("text/xml; charset=utf-8", body.clone())
         };
-        self.seller()?.send_checked(&self.trading, call, is_token_refused).await
+        self.seller()?.send_checked(&self.trading, &call, is_token_refused).await
     }
 
     async fn get(&self, name: &str, fields: &str) -> Result<TradingResponse, ApiError> {

@@ -75,10 +75,10 @@ impl WalmartOrders {
             let call = ApiCall::get(ITEMS).query("nextCursor", snapshot);
             call.query("offset", &offset.to_string()).query("limit", &PAGE.to_string())
         };
-        let mut response = self.send(|| call(snapshot)).await?;
+        let mut response = self.send(call(snapshot)).await?;
         // A snapshot lasts two minutes.
         if response.status.as_u16() == 400 && snapshot != NEW_CURSOR {
-            response = self.send(|| call(NEW_CURSOR)).await?;
+            response = self.send(call(NEW_CURSOR)).await?;
         }
         let Some(body) = response.body_if_found()? else { return Ok(CataloguePage::default()) };
         let ItemsPage { mut page, records, total } = items(&body).map_err(ApiError::Unreadable)?;
@@ -99,7 +99,7 @@ impl WalmartOrders {
         if !is_id(sku) {
             return Ok(false);
         }
-        let call = || ApiCall::get(ITEMS).segment(sku).query("productIdType", "SKU");
+        let call = ApiCall::get(ITEMS).segment(sku).query("productIdType", "SKU");
         let response = self.send(call).await?;
         match response.status.as_u16() {
             400 | 404 => Ok(false),
@@ -112,7 +112,7 @@ impl WalmartOrders {
         if !is_id(sku) {
             return Ok(LookupResult::Unknown);
         }
-        let call = || ApiCall::get(ITEMS).segment(sku).query("productIdType", "SKU");
+        let call = ApiCall::get(ITEMS).segment(sku).query("productIdType", "SKU");
         let response = self.send(call).await?;
         match response.status.as_u16() {
             404 if is_no_content(&response) => Ok(LookupResult::Deleted),
@@ -142,10 +142,10 @@ impl ReportApi for WalmartOrders {
         struct Created {
             request_id: String,
         }
-        let call = || {
-            let call = ApiCall::post(REQUESTS).query("reportType", "ITEM");
-            call.query("reportVersion", "v4").json(&json!({}))
-        };
+        let call = ApiCall::post(REQUESTS)
+            .query("reportType", "ITEM")
+            .query("reportVersion", "v4")
+            .json(&json!({}));
         Ok(parsed::<Created>(self.send(call).await?)?.request_id)
     }
 
@@ -155,7 +155,7 @@ impl ReportApi for WalmartOrders {
         struct Report {
             request_status: String,
         }
-        let response = self.send(|| ApiCall::get(REQUESTS).segment(report)).await?;
+        let response = self.send(ApiCall::get(REQUESTS).segment(report)).await?;
         Ok(match parsed::<Report>(response)?.request_status.as_str() {
             "READY" => ReportStatus::Ready(report.into()),
             "ERROR" => ReportStatus::Failed,
@@ -169,7 +169,7 @@ impl ReportApi for WalmartOrders {
             #[serde(rename = "downloadURL")]
             url: String,
         }
-        let response = self.send(|| ApiCall::get(DOWNLOAD).query("requestId", document)).await?;
+        let response = self.send(ApiCall::get(DOWNLOAD).query("requestId", document)).await?;
         let Document { url } = parsed(response)?;
         download(&url, &self.base_url, ".walmartapis.com", &REPORT).await
     }

@@ -98,9 +98,8 @@ pub(crate) async fn examine(request: Examined<'_>) -> Examination {
         exam.add_error("the settings name no seller", CREDENTIALS);
         return exam;
     };
-    let call = || {
-        ApiCall::get("/v3/token/detail").basic(&settings.client_id, settings.client_secret.expose())
-    };
+    let call = ApiCall::get("/v3/token/detail")
+        .basic(&settings.client_id, settings.client_secret.expose());
     let detail: TokenDetail = match seller.parsed(call).await {
         Ok(detail) => detail,
         Err(error) => {
@@ -160,7 +159,7 @@ async fn locate(
 
 impl WalmartOrders {
     async fn partner_id(&self) -> Result<String, ApiError> {
-        let profile: Profile = self.parsed(|| ApiCall::get("/v3/settings/partnerprofile")).await?;
+        let profile: Profile = self.parsed(ApiCall::get("/v3/settings/partnerprofile")).await?;
         Ok(profile.partner.partner_id)
     }
 
@@ -175,10 +174,7 @@ impl WalmartOrders {
         Ok(nodes.pop().map(|node| node.place.id))
     }
 
-    async fn parsed<T: DeserializeOwned>(
-        &self,
-        call: impl Fn() -> ApiCall + Send + Sync,
-    ) -> Result<T, ApiError> {
+    async fn parsed<T: DeserializeOwned>(&self, call: ApiCall) -> Result<T, ApiError> {
         parsing::json::read(&self.send(call).await?.success()?).map_err(ApiError::Unreadable)
     }
 }

@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 use super::FeedType;
 use super::places::NodeTypes;
 use super::quantities::{
-    INVENTORIES, NO_NODE, NodeStock, Stock, WalmartClient, complaint, each, input_quantity, taken,
+    INVENTORIES, NO_NODE, NodeStock, Stock, WalmartClient, at_node, complaint, each,
+    input_quantity, taken,
 };
 use crate::api::{ApiCall, gate};
 use crate::compared::unset;
@@ -237,10 +238,9 @@ impl WalmartClient {
         let mut stocks = BTreeMap::new();
         let mut cursor: Option<String> = None;
         for _ in skus {
-            let call = || {
-                let call = ApiCall::get(INVENTORIES).query("limit", &PAGE.to_string());
-                cursor.iter().fold(call, |call, cursor| call.query("nextCursor", cursor))
-            };
+            let call = ApiCall::get(INVENTORIES)
+                .query("limit", &PAGE.to_string())
+                .optional_query("nextCursor", cursor.as_deref());
             let page: Listed = self.page(call).await.map_err(unset)?;
             for stock in page.elements.inventories {
                 if missing.remove(stock.sku.as_str()) {
@@ -257,14 +257,11 @@ impl WalmartClient {
     }
 
     /// Reads a page, with several tries.
-    async fn page<T: serde::de::DeserializeOwned>(
-        &self,
-        call: impl Fn() -> ApiCall + Send + Sync,
-    ) -> Result<T, PushError> {
+    async fn page<T: serde::de::DeserializeOwned>(&self, call: ApiCall) -> Result<T, PushError> {
         let mut pauses = self.feeds.begin();
         let mut tries = 1;
         loop {
-            let error = match self.read_if_found(&call).await {
+            let error = match self.read_if_found(call.clone()).await {
                 Ok(Some(page)) => {
                     tokio::time::sleep(page.wait).await;
                     return Ok(page.value);
@@ -286,11 +283,8 @@ impl WalmartClient {
         rows: &[SentRow<'_>],
     ) -> Result<BTreeMap<String, RowOutcome>, PushError> {
         let (content_type, body) = form(&self.document(rows).to_string());
-        let call = || {
-            let call = ApiCall::post(FEEDS).query("feedType", self.feed_type.name());
-            let call = if node.is_empty() { call } else { call.query("shipNode", node) };
-            call.body(&content_type, body.clone())
-        };
+        let call = ApiCall::post(FEEDS).query("feedType", self.feed_type.name());
+        let call = at_node(call, node).body(&content_type, body);
         let response = match self.seller.change(call).await {
             Err(PushError::Unknown(reason)) => return Ok(unknown(&reason)),
             response => response?,
@@ -333,7 +327,7 @@ impl WalmartClient {
     async fn finished(&self, id: &str) -> Result<BTreeMap<String, RowOutcome>, PushError> {
         let (mut pauses, mut wait) = (self.feeds.begin(), Duration::ZERO);
         while pauses.pause(wait).await {
-            let status: Status = match self.read_if_found(|| status(id, false, 0)).await {
+            let status: Status = match self.read_if_found(status(id, false, 0)).await {
                 Ok(Some(results)) => {
                     wait = results.wait;
                     results.value
@@ -367,7 +361,7 @@ impl WalmartClient {
         // No more items were sent, whatever the answer says.
         let received = received.min(super::quantities::FEED_ROWS_MAX);
         for offset in (0..received).step_by(PAGE) {
-            let page: Result<Status, PushError> = self.page(|| status(id, true, offset)).await;
+            let page: Result<Status, PushError> = self.page(status(id, true, offset)).await;
             let page = match page {
                 Ok(page) => page,
                 Err(error) => {

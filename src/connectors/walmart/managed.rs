@@ -44,19 +44,17 @@ impl ManagedStock for WalmartOrders {
         let node = place.strip_prefix(THIRD_PARTY);
         let page = |next: Option<String>| async move {
             let offset = next.as_deref().unwrap_or("0");
-            let call = || match (node, listing) {
+            let call = match (node, listing) {
                 (Some(node), Some(sku)) => {
                     ApiCall::get(INVENTORIES).segment(sku).query("shipNode", node)
                 }
-                (Some(_), None) => {
-                    let call = ApiCall::get(INVENTORIES).query("limit", "50");
-                    next.iter().fold(call, |call, cursor| call.query("nextCursor", cursor))
-                }
-                (None, _) => {
-                    let call =
-                        ApiCall::get(WFS_INVENTORY).query("limit", "100").query("offset", offset);
-                    listing.iter().fold(call, |call, sku| call.query("sku", sku))
-                }
+                (Some(_), None) => ApiCall::get(INVENTORIES)
+                    .query("limit", "50")
+                    .optional_query("nextCursor", next.as_deref()),
+                (None, _) => ApiCall::get(WFS_INVENTORY)
+                    .query("limit", "100")
+                    .query("offset", offset)
+                    .optional_query("sku", listing),
             };
             let response = self.send(call).await?;
             // A missing page of the whole list must not count as its end.

@@ -39,7 +39,7 @@ impl WalmartOrders {
 
     /// One order by the id of its purchase order; `None` if Walmart does not know it.
     pub async fn order(&self, id: &str) -> Result<Option<Bytes>, ApiError> {
-        self.send(|| ApiCall::get(PATH).segment(id)).await?.body_if_found()
+        self.send(ApiCall::get(PATH).segment(id)).await?.body_if_found()
     }
 
     /// One page of the orders changed since a time. It is empty if there are none, or too many for one query.
@@ -61,7 +61,7 @@ impl WalmartOrders {
         let body = if let Some(cursor) = cursor {
             let query = self.seller.next_query(PATH, cursor)?;
             // If a missing page counted as the end, unread orders would be left out.
-            self.send(|| ApiCall::get(PATH).ready_query(query)).await?.success()?
+            self.send(ApiCall::get(PATH).ready_query(query)).await?.success()?
         } else {
             match (self.first(span, now_ms).await, span.half(now_ms)) {
                 (Ok(body), Some(half)) if found(&body) > FOUND_MAX => return Ok(half.only()),
@@ -82,22 +82,15 @@ impl WalmartOrders {
     /// The first page of a span; empty if no order changed in it, which Walmart answers with "not found".
     async fn first(&self, span: Span, now_ms: u64) -> Result<Bytes, ApiError> {
         let created = clock::rfc3339(now_ms.saturating_sub(CREATED_MS));
-        let call = || {
-            let call = ApiCall::get(PATH)
-                .query("createdStartDate", &created)
-                .query("lastModifiedStartDate", &clock::rfc3339(span.from));
-            let until = span.until.map(clock::rfc3339);
-            let call =
-                until.iter().fold(call, |call, until| call.query("lastModifiedEndDate", until));
-            call.query("limit", &PAGE.to_string())
-        };
+        let call = ApiCall::get(PATH)
+            .query("createdStartDate", &created)
+            .query("lastModifiedStartDate", &clock::rfc3339(span.from))
+            .optional_query("lastModifiedEndDate", span.until.map(clock::rfc3339).as_deref())
+            .query("limit", &PAGE.to_string());
         Ok(self.send(call).await?.body_if_found()?.unwrap_or_default())
     }
 
-    pub(super) async fn send(
-        &self,
-        call: impl Fn() -> ApiCall + Send + Sync,
-    ) -> Result<HttpResponse, ApiError> {
+    pub(super) async fn send(&self, call: ApiCall) -> Result<HttpResponse, ApiError> {
         self.seller.send(call).await
     }
 }

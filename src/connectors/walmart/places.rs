@@ -39,7 +39,7 @@ impl ShipNode {
 
 /// All ship nodes, also those that are switched off. The seller's own are `PHYSICAL` or `VIRTUAL`.
 pub(super) async fn ship_nodes(seller: &Account) -> Result<Vec<ShipNode>, ApiError> {
-    let body = seller.send(|| ApiCall::get(PATH)).await?.success()?;
+    let body = seller.send(ApiCall::get(PATH)).await?.success()?;
     let response: Option<Value> = serde_json::from_slice(&body).ok();
     listed(response.as_ref(), |node| {
         let runner = match text(node, "nodeType").unwrap_or_default().to_ascii_uppercase() {

@@ -124,7 +124,7 @@ impl WalmartClient {
         let body = json!({ "sku": address.listing, "quantity": each(amount) });
         let response = self
             .seller
-            .change(|| inventory(ApiCall::put, &address.listing, &node).json(&body))
+            .change(inventory(ApiCall::put, &address.listing, &node).json(&body))
             .await?;
         match (response.status.as_u16(), complaint(&response)) {
             (404, Some(_)) => return failed(NOT_FOUND),
@@ -172,8 +172,7 @@ impl WalmartClient {
             return Ok(TimedResponse::now(Err(reason)));
         }
         let (before, wait) = if self.adds_reserved {
-            let stock: Option<TimedResponse<Stock>> =
-                self.read_if_found(|| stock_of(address)).await?;
+            let stock: Option<TimedResponse<Stock>> = self.read_if_found(stock_of(address)).await?;
             let types = self.node_types().await?;
             let before = |response: TimedResponse<Stock>| {
                 (response.value.at(&address.location, &types), response.wait)
@@ -181,7 +180,7 @@ impl WalmartClient {
             stock.map_or((Err(NOT_FOUND), Duration::ZERO), before)
         } else {
             let set_stock: Option<TimedResponse<SetStock>> = self
-                .read_if_found(|| inventory(ApiCall::get, &address.listing, &address.location))
+                .read_if_found(inventory(ApiCall::get, &address.listing, &address.location))
                 .await?;
             let before = |response: TimedResponse<SetStock>| {
                 let read = ReadStock::plain(response.value.quantity.amount);
@@ -210,7 +209,7 @@ impl WalmartClient {
     /// The answer to a call that only reads; `None` if Walmart does not know the SKU.
     pub(super) async fn read_if_found<T: serde::de::DeserializeOwned>(
         &self,
-        call: impl Fn() -> ApiCall + Send + Sync,
+        call: ApiCall,
     ) -> Result<Option<TimedResponse<T>>, PushError> {
         let response = self.seller.send(call).await?;
         match (response.status.as_u16(), complaint(&response)) {
@@ -377,7 +376,7 @@ fn stock_of(address: &OfferAddress) -> ApiCall {
     at_node(ApiCall::get(INVENTORIES).segment(&address.listing), &address.location)
 }
 
-fn at_node(call: ApiCall, node: &str) -> ApiCall {
+pub(super) fn at_node(call: ApiCall, node: &str) -> ApiCall {
     if node.is_empty() { call } else { call.query("shipNode", node) }
 }
 

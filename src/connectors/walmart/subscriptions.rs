@@ -41,7 +41,7 @@ impl WalmartOrders {
         let mut all = Subscriptions::default();
         let Some(address) = channel.webhook_address() else { return Ok(all) };
         // Walmart answers an empty list with a 404.
-        let body = self.send(|| ApiCall::get(PATH)).await?.body_if_found()?;
+        let body = self.send(ApiCall::get(PATH)).await?.body_if_found()?;
         let listed = body.map(|body| parsing::json::read::<Listed>(&body)).transpose();
         let mut own =
             listed.map_err(ApiError::Unreadable)?.map(|listed| listed.events).unwrap_or_default();
@@ -54,7 +54,7 @@ impl WalmartOrders {
         }
         if how.deletes() {
             for subscription in own {
-                self.send(|| ApiCall::delete(PATH).segment(&subscription.id))
+                self.send(ApiCall::delete(PATH).segment(&subscription.id))
                     .await?
                     .body_if_found()?;
             }
@@ -76,7 +76,7 @@ impl WalmartOrders {
             if !is_on || how == Subscribing::Renew {
                 let desired = json!({ "eventType": event, "eventVersion": "V1", "resourceName": resource,
                     "eventUrl": address, "authDetails": auth, "status": "ACTIVE" });
-                let call = || match subscription {
+                let call = match subscription {
                     Some(subscription) => {
                         ApiCall::patch(PATH).segment(&subscription.id).json(&desired)
                     }

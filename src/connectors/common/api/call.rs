@@ -22,6 +22,7 @@ pub(super) type Body = Full<Bytes>;
 const QUERY_LEN_MAX: usize = 8192;
 
 /// A request to an API, without the API's address. An invalid part is reported when the call is sent.
+#[derive(Clone)]
 pub struct ApiCall {
     pub(super) method: Method,
     pub(super) target: String,
@@ -146,6 +147,15 @@ impl ApiCall {
         self.target.push('=');
         self.target.extend(url_encoded(value));
         self
+    }
+
+    /// Adds a parameter to the query if it has a value, such as the cursor of a next page.
+    #[must_use]
+    pub fn optional_query(self, name: &str, value: Option<&str>) -> Self {
+        match value {
+            Some(value) => self.query(name, value),
+            None => self,
+        }
     }
 
     /// Sets the whole query, as the API itself wrote it for a next page.

@@ -133,7 +133,7 @@ impl ApiToken {
         api: &ChannelApi,
         make: impl Fn(&str) -> ApiCall + Send + Sync,
     ) -> Result<HttpResponse, ApiError> {
-        self.send(api, make).await
+        self.send_checked(api, &make, is_denied).await
     }
 
     /// Like [`call`](Self::call), for a call that changes something. If there is no token, nothing was changed.
@@ -142,22 +142,14 @@ impl ApiToken {
         api: &ChannelApi,
         make: impl Fn(&str) -> ApiCall + Send + Sync,
     ) -> Result<HttpResponse, PushError> {
-        self.send(api, make).await
-    }
-
-    async fn send<E: From<ApiError> + From<NoResponse>>(
-        &self,
-        api: &ChannelApi,
-        make: impl Fn(&str) -> ApiCall + Send + Sync,
-    ) -> Result<HttpResponse, E> {
-        self.send_checked(api, make, |response| matches!(response.status.as_u16(), 401 | 403)).await
+        self.send_checked(api, &make, is_denied).await
     }
 
     /// Like [`call`](Self::call), for an API that has its own way to refuse a token.
     pub(crate) async fn send_checked<E: From<ApiError> + From<NoResponse>>(
         &self,
         api: &ChannelApi,
-        make: impl Fn(&str) -> ApiCall + Send + Sync,
+        make: &(dyn Fn(&str) -> ApiCall + Sync),
         is_refused: fn(&HttpResponse) -> bool,
     ) -> Result<HttpResponse, E> {
         let token = self.current(None).await?;
@@ -203,6 +195,10 @@ impl ApiToken {
             Err(error) => cache.failed(error, Instant::now()),
         }
     }
+}
+
+fn is_denied(response: &HttpResponse) -> bool {
+    matches!(response.status.as_u16(), 401 | 403)
 }
 
 impl TokenIssuer {

@@ -186,12 +186,10 @@ impl EbayClient {
 
     async fn call(&self, path: &str, requests: Vec<Value>) -> Result<Vec<Response>, PushError> {
         let body = json!({ "requests": &requests });
-        let call = || {
-            ApiCall::post(path)
-                .harmless_if(path == GET)
-                .header("Accept", "application/json")
-                .json(&body)
-        };
+        let call = ApiCall::post(path)
+            .harmless_if(path == GET)
+            .header("Accept", "application/json")
+            .json(&body);
         let response = self.ebay.change(call).await?;
         if response.status == StatusCode::BAD_REQUEST {
             return refused(&response, &requests);
