@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::io::{BufRead, Read as _, Take};
 
+use csv_core::{ReadFieldResult, Terminator};
 use encoding_rs::{Encoding, GBK, SHIFT_JIS, UTF_8, WINDOWS_1252};
 use types::catalogue::CatalogueItem;
 
@@ -33,6 +34,8 @@ pub struct ReportLayout {
 pub struct ListingReport {
     source: Take<Box<dyn BufRead + Send>>,
     layout: &'static ReportLayout,
+    /// `csv::Reader` would keep a row of any length in memory, so its parser gets the lines one by one.
+    parser: csv_core::Reader,
     /// The encoding of cells that are not UTF-8; `None` if it is unknown. A report that declares UTF-8, or nothing, may have
     /// cells in Windows-1252.
     charset: Option<&'static Encoding>,
@@ -72,8 +75,13 @@ impl ListingReport {
         let charset =
             Encoding::for_label(name.as_bytes()).filter(|encoding| encoding.is_ascii_compatible());
         let (source, columns) = (source.take(BYTES_MAX), BTreeMap::new());
+        let parser = csv_core::ReaderBuilder::new()
+            .delimiter(layout.separator)
+            .quoting(layout.separator == b',')
+            .terminator(Terminator::Any(b'\n'))
+            .build();
         let mut report =
-            Self { source, layout, charset, columns, width: 0, lines: 0, is_done: false };
+            Self { source, layout, parser, charset, columns, width: 0, lines: 0, is_done: false };
         let headings = report.cells()?;
         report.width = headings.len();
         // A cached report may be in the language of its marketplace, whatever its download declares.
@@ -143,48 +151,56 @@ impl ListingReport {
 
     /// The cells of the next row; none at the end of the file, or if the row is too long.
     fn cells(&mut self) -> Result<Vec<Vec<u8>>, String> {
-        let broken = |error| format!("the report is damaged: {error}");
-        let (mut cells, mut cell, mut line) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut room, mut is_quoted, mut is_open) = (ROW_BYTES_MAX, false, false);
-        loop {
-            line.clear();
-            let mut limited = (&mut self.source).take(room);
-            limited.read_until(b'\n', &mut line).map_err(broken)?;
-            let is_first = room == ROW_BYTES_MAX;
-            room = limited.limit();
-            self.lines += 1;
-            if self.source.limit() == 0 {
-                return Err(format!("the report is longer than {BYTES_MAX} bytes"));
+        let (mut cells, mut cell, mut room) = (Vec::new(), Vec::new(), ROW_BYTES_MAX);
+        let (mut output, mut is_quoted) = ([0; 1024], false);
+        self.parser.reset();
+        while let Some(line) = self.line(&mut room)? {
+            // The parser skips a blank line, and would go on with the next row.
+            if line == b"\n" && cells.is_empty() && !is_quoted {
+                return Ok(vec![Vec::new()]);
             }
-            if room == 0 && !line.ends_with(b"\n") {
-                self.source.skip_until(b'\n').map_err(broken)?;
-            }
-            if room == 0 || line.is_empty() {
-                self.is_done |= is_first && line.is_empty();
-                return Ok(Vec::new());
-            }
-            for &byte in line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&line) {
-                match byte {
-                    b'"' if is_open => is_open = false,
-                    b'"' if self.layout.separator == b',' && (is_quoted || cell.is_empty()) => {
-                        // Within quotes, two of them stand for one.
-                        cell.extend(is_quoted.then_some(byte));
-                        (is_quoted, is_open) = (true, true);
-                    }
-                    _ if is_open => cell.push(byte),
-                    b'\r' | b'\n' => {}
-                    _ if byte == self.layout.separator => {
-                        cells.push(std::mem::take(&mut cell));
-                        is_quoted = false;
-                    }
-                    _ => cell.push(byte),
+            let mut input = line.as_slice();
+            while !input.is_empty() {
+                is_quoted |=
+                    self.layout.separator == b',' && cell.is_empty() && input.starts_with(b"\"");
+                let (result, read, written) = self.parser.read_field(input, &mut output);
+                input = input.get(read..).unwrap_or_default();
+                cell.extend(output.iter().take(written));
+                let ReadFieldResult::Field { record_end } = result else { continue };
+                if !std::mem::take(&mut is_quoted) {
+                    cell.retain(|byte| *byte != b'\r');
+                }
+                cells.push(std::mem::take(&mut cell));
+                if record_end {
+                    return Ok(cells);
                 }
             }
-            if !is_open {
-                cells.push(cell);
-                return Ok(cells);
-            }
         }
+        Ok(Vec::new())
+    }
+
+    /// The next line, without a byte order mark and with `\n` as its end; `None` at the end of the file, or if the line
+    /// uses up `room`, the bytes that its row has left.
+    fn line(&mut self, room: &mut u64) -> Result<Option<Vec<u8>>, String> {
+        let broken = |error| format!("the report is damaged: {error}");
+        let (is_first, mut line) = (*room == ROW_BYTES_MAX, Vec::new());
+        let mut limited = (&mut self.source).take(*room);
+        limited.read_until(b'\n', &mut line).map_err(broken)?;
+        *room = limited.limit();
+        self.lines += 1;
+        if self.source.limit() == 0 {
+            return Err(format!("the report is longer than {BYTES_MAX} bytes"));
+        }
+        if *room == 0 && !line.ends_with(b"\n") {
+            self.source.skip_until(b'\n').map_err(broken)?;
+        }
+        if *room == 0 || line.is_empty() {
+            self.is_done |= is_first && line.is_empty();
+            return Ok(None);
+        }
+        while line.pop_if(|byte| matches!(byte, b'\r' | b'\n')).is_some() {}
+        let text = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&line);
+        Ok(Some([text, b"\n"].concat()))
     }
 
     fn column(&self, headings: &[&str]) -> Option<usize> {

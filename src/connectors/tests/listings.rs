@@ -108,6 +108,26 @@ fn amazons_report_is_read_in_any_language_and_encoding() {
     assert!(read("UTF-8", b"<html>\n").is_err());
 }
 
+// A row that is split in another place would make a name or a price its SKU.
+#[test]
+fn quotes_and_line_ends_of_a_report_are_read() {
+    let long = "x".repeat(3_000);
+    for (rows, expected) in [
+        ("A,\"a\"\r\nB,b", "A=a B=b"),
+        ("\r\n\nA,a\n\n", "A=a"),
+        ("A\r,\"a\rb\"\n", "A=a b"),
+        ("A,\"a\n\nb\"\n", "A=a b"),
+        ("\u{feff}\"A\",\"\"\"a\"\"\"", "A=\"a\""),
+        (&format!("A,a,{}\nB,b", ",".repeat(3_000)), "A=a B=b"),
+        (&format!("A,\"{long}\",c\nB,b"), "B=b line 2: it has 3 cells, and not 2"),
+        ("A,\"a\nb\"\nB\n", "A=a b line 4: it has 1 cells, and not 2"),
+    ] {
+        let file = format!("SKU,Product Name\n{rows}");
+        let page = report(&walmart::parser::catalogue::REPORT, "UTF-8", file.as_bytes()).unwrap();
+        assert_eq!([names(&page), page.unreadable].concat().join(" "), expected, "{rows:?}");
+    }
+}
+
 #[test]
 fn walmarts_items_are_read_unless_they_are_retired() {
     let file = "SKU,Product Name,Lifecycle Status,Fulfillment Type\n\
