@@ -8,6 +8,7 @@ use crate::api::{ApiCall, ChannelApi};
 use crate::connect::{self, Examination, Subscribing, Verdict};
 use crate::ebay::KIND;
 use crate::settings::ChannelSettings;
+use crate::tests::clients::{findings, with};
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 
@@ -27,19 +28,8 @@ async fn shop(change: impl FnOnce(&mut ShopOptions)) -> (SimulatedShop, ChannelS
     (shop, settings)
 }
 
-fn with(settings: &ChannelSettings, more: &[(&str, &str)]) -> ChannelSettings {
-    let mut all = settings.clone();
-    all.values.extend(more.iter().copied().collect::<ChannelSettings>().values);
-    all
-}
-
 async fn examined(settings: &ChannelSettings, more: &[(&str, &str)]) -> Examination {
     connect::examine("ebay", KIND, &with(settings, more), false).await
-}
-
-fn said(result: &Examination, verdict: Verdict) -> String {
-    let findings = result.findings.iter().filter(|one| one.verdict == verdict);
-    findings.flat_map(|one| [&one.what, " ", &one.cure]).collect()
 }
 
 /// Browsers and terminals hand over the address in several forms. Another person's address would connect their account.
@@ -90,7 +80,7 @@ async fn a_pasted_address_or_code_gives_the_refresh_token() {
 async fn the_checks_name_each_missing_right_and_setting() {
     let (good, settings) = shop(|_| {}).await;
     let result = examined(&settings, &[("api.base_url", &format!("{}/ws/", good.url()))]).await;
-    assert_eq!(said(&result, Verdict::Fault) + &said(&result, Verdict::Warning), "");
+    assert_eq!(findings(&result, Verdict::Fault) + &findings(&result, Verdict::Warning), "");
     assert_eq!(result.account, Some(format!("simulated-seller at {}", good.url())));
     assert_eq!(good.stats().pushes, 0);
     let login = Fake::always(200, "<html>Sign in</html>").await;
@@ -101,7 +91,7 @@ async fn the_checks_name_each_missing_right_and_setting() {
         ("webhook_url", "http://hooks.example", Verdict::Warning, "public https"),
     ] {
         let result = examined(&settings, &[(key, value)]).await;
-        assert!(said(&result, verdict).contains(text), "{key}: {result:?}");
+        assert!(findings(&result, verdict).contains(text), "{key}: {result:?}");
         assert_eq!(result.has_errors(), verdict == Verdict::Fault);
     }
     let scopes = ["sell.inventory", "sell.fulfillment", "commerce.notification.subscription"];
@@ -111,7 +101,8 @@ async fn the_checks_name_each_missing_right_and_setting() {
     })
     .await;
     let result = examined(&settings, &[("webhook_url", &login.url)]).await;
-    let (faults, warnings) = (said(&result, Verdict::Fault), said(&result, Verdict::Warning));
+    let (faults, warnings) =
+        (findings(&result, Verdict::Fault), findings(&result, Verdict::Warning));
     assert!(scopes[..2].iter().all(|scope| faults.contains(scope)), "{faults}");
     assert!(faults.contains("out-of-stock"), "{faults}");
     let limits = [scopes[2], "api.alert_email"];

@@ -1,6 +1,7 @@
 //! Tests of several kinds at once, and the helpers that the tests in the kinds' folders share.
 
 pub(crate) mod catalogues;
+pub(crate) mod clients;
 pub(crate) mod common;
 mod conformance;
 mod copied_bundles;
@@ -11,6 +12,7 @@ mod managed;
 mod marketplace_orders;
 mod odoo_and_generic;
 mod order_ends;
+mod order_parsers;
 mod out_of_stock;
 pub(crate) mod payloads;
 mod personal;

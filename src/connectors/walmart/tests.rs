@@ -5,17 +5,11 @@ use marketplace::{ShopFaults, ShopItem, ShopKind, ShopOptions, SimulatedShop};
 
 use super::*;
 use crate::api::gate;
+use crate::tests::clients::{CheckedOutcomes, assert_pushes_rise, walmart_settings};
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 
 fn client(fake: &Fake) -> WalmartClient {
-    let settings = WalmartSettings {
-        base_url: fake.url.clone(),
-        token_url: format!("{}/v3/token", fake.url),
-        client_id: "id".into(),
-        client_secret: "secret".into(),
-        feeds: FeedType::Inventory,
-        adds_reserved: true,
-    };
+    let settings = walmart_settings(fake);
     let ms = Duration::from_millis;
     let feeds = FeedTimeouts { first: ms(1), max: ms(1), total: ms(100) };
     WalmartClient { feeds, ..WalmartClient::new(&settings).unwrap() }
@@ -316,7 +310,7 @@ async fn outcomes_are_true_and_in_order() {
         ..ShopFaults::default()
     };
     let (sender, client) = simulated(faults, FeedType::Inventory).await;
-    let (mut confirmed, mut failed, mut unknown) = (0, 0, 0);
+    let mut outcomes = CheckedOutcomes::default();
     for quantity in 11..=30 {
         if quantity % 4 == 0 {
             sender.sell(&[("A", 1), ("C", 2)]).unwrap();
@@ -325,41 +319,22 @@ async fn outcomes_are_true_and_in_order() {
             .map(|sku| QuantityRow { from: sender.available(sku).unwrap(), ..row(sku, quantity) });
         let parts = if quantity % 3 == 0 { 4 } else { 1 };
         for rows in rows.chunks(parts) {
-            let told = sender.pushes().len();
-            let result = match rows {
-                [_] => client.set(rows, "").await,
-                rows => client.feed(rows, "").await,
-            };
-            let told = &sender.pushes()[told..];
-            let taken = |sku: &str| told.iter().any(|push| push.sku == sku && push.applied);
-            let Ok(answered) = result else {
-                assert!(told.iter().all(|push| !push.applied), "{told:?} after {result:?}");
-                continue;
-            };
-            for (row, outcome) in rows.iter().zip(answered.value) {
-                let sku = &row.place.sku;
+            let push = if rows.len() == 1 { client.set(rows, "") } else { client.feed(rows, "") };
+            for (row, outcome) in rows.iter().zip(outcomes.check(&sender, rows, push).await) {
                 match outcome {
                     RowOutcome::Confirmed => {
-                        assert!(taken(sku), "{sku} {quantity}");
-                        assert_eq!(sender.available(sku), Some(quantity));
-                        confirmed += 1;
+                        assert_eq!(sender.available(&row.place.sku), Some(quantity));
                     }
-                    RowOutcome::Failed(_) => {
-                        assert!(!taken(sku), "{sku} {quantity}");
-                        failed += 1;
+                    RowOutcome::Accepted | RowOutcome::AcceptedInstead { .. } => {
+                        panic!("{row:?} {outcome:?}")
                     }
-                    RowOutcome::Unknown => unknown += 1,
-                    outcome => assert!(!taken(sku), "{sku} {quantity} {outcome:?}"),
+                    _ => {}
                 }
             }
         }
     }
-    assert!(confirmed > 5 && failed > 0 && unknown > 0, "{confirmed} {failed} {unknown}");
-    for sku in ["A", "B", "C", "D"] {
-        let pushes = sender.pushes().into_iter().filter(|push| push.sku == sku);
-        let told: Vec<i64> = pushes.map(|push| push.to).collect();
-        assert!(told.is_sorted(), "{told:?}");
-    }
+    assert!(outcomes.has_each_outcome(), "{outcomes:?}");
+    assert_pushes_rise(&sender, &["A", "B", "C", "D"]);
     sender.shutdown().await;
 }
 

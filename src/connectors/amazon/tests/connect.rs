@@ -6,6 +6,7 @@ use super::*;
 use crate::amazon::KIND;
 use crate::connect::{Examination, Subscribing, Verdict, examine};
 use crate::settings::ChannelSettings;
+use crate::tests::clients::{findings, with};
 
 async fn shop(change: impl FnOnce(&mut ShopOptions)) -> (SimulatedShop, ChannelSettings) {
     let mut options = ShopOptions::new("amazon", ShopKind::Amazon);
@@ -26,17 +27,6 @@ async fn shop(change: impl FnOnce(&mut ShopOptions)) -> (SimulatedShop, ChannelS
     (shop, settings)
 }
 
-fn with(settings: &ChannelSettings, more: &[(&str, &str)]) -> ChannelSettings {
-    let mut all = settings.clone();
-    all.values.extend(more.iter().copied().collect::<ChannelSettings>().values);
-    all
-}
-
-fn said(result: &Examination, verdict: Verdict) -> String {
-    let findings = result.findings.iter().filter(|one| one.verdict == verdict);
-    findings.flat_map(|one| [&one.what, " ", &one.cure]).collect()
-}
-
 /// A region is no URL, and the config's rules would refuse it.
 #[test]
 fn the_regions_are_found_without_a_call() {
@@ -55,8 +45,10 @@ fn the_regions_are_found_without_a_call() {
             (Some("eu-west-1"), Some(""))
         );
     }
-    assert!(said(&corrected("europe", queue), Verdict::Fault).contains("na, eu or fe"));
-    assert!(said(&corrected("eu", &format!("{queue}.fifo")), Verdict::Fault).contains("standard"));
+    assert!(findings(&corrected("europe", queue), Verdict::Fault).contains("na, eu or fe"));
+    assert!(
+        findings(&corrected("eu", &format!("{queue}.fifo")), Verdict::Fault).contains("standard")
+    );
 }
 
 /// With a wrong merchant token or without a role, orders or quantities would fail only later.
@@ -67,8 +59,8 @@ async fn the_checks_find_marketplaces_and_name_each_missing_role() {
     };
     let (good, settings) = shop(|_| {}).await;
     let mut result = examined(&settings, &[]).await;
-    assert_eq!(said(&result, Verdict::Fault), "");
-    assert!(said(&result, Verdict::Warning).contains("437568002678"));
+    assert_eq!(findings(&result, Verdict::Fault), "");
+    assert!(findings(&result, Verdict::Warning).contains("437568002678"));
     assert_eq!(result.account, Some(format!("A0SELLER at {}", good.url())));
     assert!(result.other_places.iter().any(|place| place.id == "outlet"));
     let channel = result.channel("amazon", KIND, &settings).unwrap();
@@ -79,15 +71,18 @@ async fn the_checks_find_marketplaces_and_name_each_missing_role() {
         ("api.seller_id", "A0OTHER", "merchant token"),
         ("api.marketplaces", "ATVPDKIKX0DER,A0OTHER", "marketplace A0OTHER"),
     ] {
-        let faults = said(&examined(&settings, &[(key, value)]).await, Verdict::Fault);
+        let faults = findings(&examined(&settings, &[(key, value)]).await, Verdict::Fault);
         assert!(faults.contains(fix), "{key}: {faults}");
     }
     let roles = ["Selling Partner Insights", "Product Listing", "Inventory and Order Tracking"];
     let (_poor, settings) =
         shop(|options| options.missing_scopes = roles.map(String::from).into()).await;
-    assert!(said(&examined(&settings, &[]).await, Verdict::Fault).contains(roles[0]));
+    assert!(findings(&examined(&settings, &[]).await, Verdict::Fault).contains(roles[0]));
     let result = examined(&settings, &[("api.marketplaces", "ATVPDKIKX0DER")]).await;
-    assert_eq!(roles.map(|role| said(&result, Verdict::Fault).contains(role)), [false, true, true]);
+    assert_eq!(
+        roles.map(|role| findings(&result, Verdict::Fault).contains(role)),
+        [false, true, true]
+    );
 }
 
 /// Without the subscription, sales come minutes late. Another program's subscription must go on working.

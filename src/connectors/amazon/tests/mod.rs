@@ -8,6 +8,7 @@ use marketplace::{ShopFaults, ShopItem, ShopKind, ShopOptions, SimulatedShop};
 
 use super::*;
 use crate::api::gate;
+use crate::tests::clients::{CheckedOutcomes, amazon_settings, assert_pushes_rise};
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 
 mod connect;
@@ -16,15 +17,7 @@ mod sources;
 
 /// A tenth of a second is long enough for a fake server.
 fn client(fake: &Fake) -> AmazonClient {
-    let settings = AmazonSettings {
-        base_url: fake.url.clone(),
-        token_url: format!("{}/token", fake.url),
-        client_id: "amzn1.app".into(),
-        client_secret: "secret".into(),
-        refresh_token: "Atzr|1".into(),
-        marketplaces: vec!["ATVPDKIKX0DER".into(), "A2EUQ1WTGCTBG2".into()],
-        seller_id: "A0SELLER".into(),
-    };
+    let settings = amazon_settings(fake);
     let ms = Duration::from_millis;
     let quick = FeedTimeouts { first: ms(1), max: ms(1), total: ms(100) };
     AmazonClient { feeds: quick, ..AmazonClient::new(&settings).unwrap() }
@@ -442,10 +435,10 @@ async fn outcomes_are_true_and_in_order() {
     })
     .await;
     let addresses: Vec<OfferAddress> = ["A", "B", "C", "D"].map(|sku| row(sku, 0).place).to_vec();
-    let (mut confirmed, mut failed, mut unknown) = (0, 0, 0);
+    let mut outcomes = CheckedOutcomes::default();
     for quantity in 1..=1_000 {
         // Which call meets a fault depends on timing, so the test goes on until it has seen each outcome.
-        if quantity > 48 && confirmed > 5 && failed > 0 && unknown > 0 {
+        if quantity > 48 && outcomes.has_each_outcome() {
             break;
         }
         let from = shown(&client, &addresses).await;
@@ -458,43 +451,11 @@ async fn outcomes_are_true_and_in_order() {
                 QuantityRow { place, quantity, from, is_relative: false }
             })
             .collect();
-        let told = account.pushes().len();
-        let result = if quantity % 3 == 0 {
-            client.feed(&rows, "").await
-        } else {
-            client.set(&rows, "").await
-        };
-        let told = &account.pushes()[told..];
-        let taken = |sku: &str| told.iter().any(|push| push.sku == sku && push.applied);
-        let Ok(answered) = result else {
-            assert!(told.iter().all(|push| !push.applied), "{told:?} after {result:?}");
-            continue;
-        };
-        for (row, outcome) in rows.iter().zip(answered.value) {
-            let sku = &row.place.sku;
-            match outcome {
-                RowOutcome::Confirmed => {
-                    assert!(taken(sku), "{sku} {quantity}");
-                    confirmed += 1;
-                }
-                RowOutcome::Failed(_) => {
-                    assert!(!taken(sku), "{sku} {quantity}");
-                    failed += 1;
-                }
-                RowOutcome::Accepted | RowOutcome::AcceptedInstead { .. } => {
-                    assert!(taken(sku), "{sku} {quantity}");
-                }
-                RowOutcome::Unknown => unknown += 1,
-                outcome => assert!(!taken(sku), "{sku} {quantity} {outcome:?}"),
-            }
-        }
+        let push = if quantity % 3 == 0 { client.feed(&rows, "") } else { client.set(&rows, "") };
+        outcomes.check(&account, &rows, push).await;
     }
-    assert!(confirmed > 5 && failed > 0 && unknown > 0, "{confirmed} {failed} {unknown}");
-    for place in &addresses {
-        let pushes = account.pushes().into_iter().filter(|push| push.sku == place.sku);
-        let told: Vec<i64> = pushes.map(|push| push.to).collect();
-        assert!(told.is_sorted(), "{told:?}");
-    }
+    assert!(outcomes.has_each_outcome(), "{outcomes:?}");
+    assert_pushes_rise(&account, &["A", "B", "C", "D"]);
     account.shutdown().await;
 }
 

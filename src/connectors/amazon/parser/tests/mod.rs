@@ -318,8 +318,6 @@ fn a_page_says_how_it_goes_on() {
     assert_dead(&page.records[0].understood, "out of range");
     assert_eq!(lines(page.records[1].understood.clone())[0].quantity, 1);
     assert_eq!((page.next.as_deref(), page.newest_ms), (Some("token"), Some(1_795_190_404_500)));
-    let last = json!({"orders": []}).to_string();
-    assert_eq!(poll::orders(last.as_bytes()).unwrap().next, None);
 }
 
 const STATUSES: [(&str, &str); 7] = [
@@ -402,7 +400,6 @@ proptest! {
             assert_sound(&record.understood);
         }
         assert_sound(&parser::notification(&bytes).understood);
-        let _ = (poll::orders(&bytes), poll::order(&bytes));
     }
 }
 

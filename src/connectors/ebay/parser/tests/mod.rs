@@ -228,18 +228,6 @@ fn a_line_names_item_and_variation() {
     assert_dead(&said(&long), "longer than 256");
 }
 
-// If an error were taken for an empty page, the cursor would move past orders that were never read.
-#[test]
-fn an_answer_that_is_no_page_is_an_error() {
-    let error = br#"{"errors":[{"errorId":1001,"message":"Invalid access token"}]}"#;
-    for response in [&error[..], b"<html>", b"[]", b"{}", b""] {
-        assert!(poll::orders(response).is_err());
-        assert!(poll::order(response).is_err());
-    }
-    let page = poll::orders(br#"{"total":0,"orders":[]}"#).unwrap();
-    assert_eq!((page.records.len(), page.next, page.newest_ms), (0, None, None));
-}
-
 // An order that cannot be understood must neither hide its neighbours nor hold back the cursor.
 #[test]
 fn a_page_survives_a_bad_order() {
@@ -339,8 +327,6 @@ proptest! {
     #[test]
     fn nothing_panics_over_bytes(body in prop::collection::vec(any::<u8>(), 1..200)) {
         assert_sound(&parsed(parse, &[], &body).understood);
-        let _ = poll::orders(&body);
-        let _ = poll::order(&body);
     }
 
     #[test]

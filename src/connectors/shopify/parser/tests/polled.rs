@@ -442,9 +442,6 @@ fn an_answer_with_errors_is_none() {
     throttled["errors"] = json!([{"message": "Throttled", "extensions": {"code": "THROTTLED"}}]);
     let reason = poll::orders(throttled.to_string().as_bytes()).unwrap_err();
     assert!(reason.contains("Throttled"), "{reason}");
-    for body in [&b"{\"data\": null}"[..], b"{}", b"[]", b"", b"{\"data\": {\"orders\": null}}"] {
-        assert!(poll::orders(body).is_err() && poll::order(body).is_err());
-    }
     let unknown = poll::order(b"{\"data\": {\"order\": null}}");
     assert_eq!(unknown, Ok(None));
 }

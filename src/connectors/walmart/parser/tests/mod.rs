@@ -338,13 +338,9 @@ fn an_order_says_which_ship_node_ships_it() {
     assert_eq!(facts.last(), Some(&expected));
 }
 
-// An error taken for an empty page would move the cursor past orders that nobody has seen.
+// An empty cursor would be requested as a page.
 #[test]
-fn an_answer_that_is_no_page_is_an_error() {
-    for response in [&sample("walmart", "error.json")[..], b"<html>", b"[]", b"{}", b""] {
-        assert!(poll::orders(response).is_err());
-        assert!(poll::order(response).is_err());
-    }
+fn a_page_names_the_next_one() {
     let next = "?limit=10&hasMoreElements=true&soIndex=31&poIndex=10";
     let page = |cursor: Value| {
         let page = json!({"list": {"meta": {"nextCursor": cursor}, "elements": null}});
@@ -463,8 +459,6 @@ proptest! {
     #[test]
     fn nothing_panics_over_bytes(body in prop::collection::vec(any::<u8>(), 1..200)) {
         assert_sound(&parsed(parse, &[], &body).understood);
-        let _ = poll::orders(&body);
-        let _ = poll::order(&body);
     }
 
     #[test]

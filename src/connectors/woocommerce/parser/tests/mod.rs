@@ -380,19 +380,6 @@ fn what_is_too_large_is_dead() {
     assert_dead(&said("order.updated", &long), "longer than 256");
 }
 
-// A shop behind a firewall may answer with an HTML page or an error. If that were taken for an empty page, the cursor
-// would move past orders that were never read.
-#[test]
-fn an_answer_that_is_no_page_is_an_error() {
-    for response in [&b"<html>"[..], b"{}", b"null", &sample("woocommerce", "error_413.json"), b""]
-    {
-        assert!(poll::orders(response, &OrderSettings::default()).is_err());
-        assert!(poll::order(response, &OrderSettings::default()).is_err());
-    }
-    let page = poll::orders(b"[]", &OrderSettings::default()).unwrap();
-    assert_eq!((page.records.len(), page.next, page.newest_ms), (0, None, None));
-}
-
 // An order that cannot be understood must neither hide its neighbours nor hold back the cursor.
 #[test]
 fn a_page_survives_a_bad_order() {
@@ -525,8 +512,6 @@ proptest! {
     #[test]
     fn nothing_panics_over_bytes(topic in 0..TOPICS.len(), body in prop::collection::vec(any::<u8>(), 1..200)) {
         assert_sound(&understood(TOPICS[topic].1, &body));
-        let _ = poll::orders(&body, &OrderSettings::default());
-        let _ = poll::order(&body, &OrderSettings::default());
     }
 
     #[test]
