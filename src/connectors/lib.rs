@@ -12,7 +12,7 @@
 //! | `source`, `erp`, `places` | a channel as a source of orders and listings; as an ERP; its warehouses |
 //! | `managed` | the stock that a channel keeps for the seller |
 //! | `connect` | the checks of a new channel, and the subscriptions of its webhooks |
-//! | `report` | catalogues that a marketplace prepares as a file |
+//! | `paging`, `report` | the cursors of lists; catalogues that a marketplace prepares as a file |
 //! | `outcome`, `compared`, `pushed`, `lagging` | results of pushes, and parts that several clients need for them |
 //! | `api`, `account`, `token` | calls over HTTP, and the tokens that they carry |
 #![forbid(unsafe_code)]
@@ -35,7 +35,7 @@ use sha2::{Digest, Sha256};
 use types::Key;
 use types::fact::Fact;
 
-use common::report;
+use common::{paging, report};
 use settings::ChannelConfig;
 
 pub use common::{

@@ -23,11 +23,9 @@ use crate::amazon::parser::catalogue::{
     INCLUDED_DATA, REPORT, STATUS_DATA, is_suppressed, listing, listings,
 };
 use crate::api::{ApiCall, ApiError};
+use crate::paging::{read_cursor, with_cursor};
 use crate::pushed::is_id;
-use crate::report::{
-    ReportApi, ReportProgress, ReportReader, ReportStatus, ReportStep, download, parsed,
-    read_cursor, with_cursor,
-};
+use crate::report::{ReportApi, ReportProgress, ReportReader, ReportStatus, ReportStep, download};
 
 const REPORTS: &str = "/reports/2021-06-30/reports";
 const DOCUMENTS: &str = "/reports/2021-06-30/documents";
@@ -250,7 +248,7 @@ impl ReportApi for MarketplaceReports<'_> {
             "reportOptions": { "preferredReportDocumentLocale": "en_US" },
         });
         let response = self.orders.account.send(ApiCall::post(REPORTS).json(&request)).await?;
-        Ok(parsed::<Created>(response)?.report_id)
+        Ok(response.parsed::<Created>()?.report_id)
     }
 
     async fn status(&self, report: &str) -> Result<ReportStatus, ApiError> {
@@ -261,7 +259,7 @@ impl ReportApi for MarketplaceReports<'_> {
             report_document_id: Option<String>,
         }
         let response = self.orders.account.send(ApiCall::get(REPORTS).segment(report)).await?;
-        let report: Report = parsed(response)?;
+        let report: Report = response.parsed()?;
         Ok(match (report.processing_status.as_str(), report.report_document_id) {
             ("DONE", Some(document)) => ReportStatus::Ready(document),
             // Amazon cancels a report that would have no rows.
@@ -277,7 +275,7 @@ impl ReportApi for MarketplaceReports<'_> {
             url: String,
         }
         let response = self.orders.account.send(ApiCall::get(DOCUMENTS).segment(document)).await?;
-        let Document { url } = parsed(response)?;
+        let Document { url } = response.parsed()?;
         download(&url, &self.orders.catalogue.settings.base_url, STORAGE, &REPORT).await
     }
 }

@@ -9,7 +9,6 @@ use super::subscriptions::{POLICY, queue_arn};
 use crate::amazon::KIND;
 use crate::api::{ApiCall, ApiError, quoted};
 use crate::connect::{Examination, Examined, KeyNeed, KindGuide, PromptedKey};
-use crate::report::parsed;
 use crate::settings::{CallLimits, ChannelSettings};
 
 const PARTICIPATIONS: &str = "/sellers/v1/marketplaceParticipations";
@@ -189,7 +188,7 @@ impl AmazonOrders {
             }
             return Ok(given.and_then(<[String]>::first).cloned());
         }
-        let listed: Participations = parsed(response)?;
+        let listed: Participations = response.parsed()?;
         let active = listed.payload.into_iter().filter(|one| one.participation.is_participating);
         let mut all: Vec<Marketplace> = active.map(|one| one.marketplace).collect();
         if let Some(given) = given {

@@ -177,34 +177,25 @@ impl AmazonClient {
 
     /// Waits for a feed.
     async fn finished(&self, id: &str) -> FeedResult {
-        let (mut pauses, mut wait) = (self.feeds.begin(), Duration::ZERO);
-        while pauses.pause(wait).await {
-            let feed: Feed = match self.send_request(ApiCall::get(FEEDS).segment(id)).await {
-                Ok(feed) => feed,
-                Err(error) => {
-                    wait = wait_of(&error);
-                    tracing::debug!(feed = id, %error, "a feed is asked for again");
-                    continue;
-                }
-            };
-            wait = Duration::ZERO;
-            match (feed.processing_status.as_str(), feed.result_feed_document_id) {
-                ("DONE", Some(document)) => return self.report(id, &document).await,
-                // It was cancelled before it began.
-                ("CANCELLED", _) => return FeedResult::Nothing,
-                (status @ ("DONE" | "FATAL"), _) => {
-                    tracing::warn!(
-                        feed = id,
-                        status,
-                        "a feed does not say what became of its rows"
-                    );
-                    return FeedResult::Unknown;
-                }
-                _ => {}
+        let request = || async {
+            let feed: Feed = self.send_request(ApiCall::get(FEEDS).segment(id)).await?;
+            Ok(Some(TimedResponse::now(feed)))
+        };
+        let is_final =
+            |feed: &Feed| matches!(feed.processing_status.as_str(), "DONE" | "CANCELLED" | "FATAL");
+        let Some(feed) = self.feeds.final_status(id, request, is_final).await else {
+            tracing::warn!(feed = id, "a feed is not worked through in time");
+            return FeedResult::Unknown;
+        };
+        match (feed.processing_status.as_str(), feed.result_feed_document_id) {
+            ("DONE", Some(document)) => self.report(id, &document).await,
+            // It was cancelled before it began.
+            ("CANCELLED", _) => FeedResult::Nothing,
+            (status, _) => {
+                tracing::warn!(feed = id, status, "a feed does not say what became of its rows");
+                FeedResult::Unknown
             }
         }
-        tracing::warn!(feed = id, "a feed is not worked through in time");
-        FeedResult::Unknown
     }
 
     async fn report(&self, feed: &str, document: &str) -> FeedResult {

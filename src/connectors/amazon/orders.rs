@@ -102,16 +102,7 @@ mod tests {
             )
         })
         .await;
-        let orders = AmazonOrders::new(&AmazonSettings {
-            base_url: fake.url.clone(),
-            token_url: format!("{}/token", fake.url),
-            client_id: "amzn1.app".into(),
-            client_secret: "secret".into(),
-            refresh_token: "Atzr|1".into(),
-            marketplaces: vec!["ATVPDKIKX0DER".into(), "A2EUQ1WTGCTBG2".into()],
-            seller_id: "A0SELLER".into(),
-        })
-        .unwrap();
+        let orders = AmazonOrders::new(&crate::tests::clients::amazon_settings(&fake)).unwrap();
         orders.order("114-1234567-1234567").await.unwrap();
         orders.changes(1_000, None).await.unwrap();
         orders.changes(1_000, Some("a+b/c=")).await.unwrap();

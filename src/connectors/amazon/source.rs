@@ -13,9 +13,10 @@ use crate::OrderSource;
 use crate::api::ApiError;
 use crate::connect::{Subscribing, Subscriptions};
 use crate::managed::ManagedStock;
+use crate::paging::FirstPoll;
 use crate::places::ListedPlace;
 use crate::settings::ChannelConfig;
-use crate::source::{RECENT, parsed_order, within};
+use crate::source::{parsed_order, within};
 
 /// The first poll reads orders of every status for this long before the connection. An order can be history only after a day,
 /// so younger ones must be stored. The hour allows for clocks that differ.
@@ -43,21 +44,25 @@ impl OrderSource for AmazonSource {
         within(poll::orders(&self.0.changes(since_ms, page).await?), PAGE)
     }
 
-    /// Lists the open orders, and then all recent changes. An order that ships in between is on the second list.
     async fn first_changes(
         &self,
         since_ms: u64,
         connected_ms: u64,
         page: Option<&str>,
     ) -> Result<RecordsPage, ApiError> {
-        let Some(token) = page.and_then(|page| page.strip_prefix(RECENT)) else {
-            let open = within(poll::orders(&self.0.open_orders(since_ms, page).await?), PAGE)?;
-            return Ok(RecordsPage { next: open.next.or_else(|| Some(RECENT.into())), ..open });
+        let position = FirstPoll::at(page);
+        let records = match position {
+            FirstPoll::OpenOrders(token) => {
+                within(poll::orders(&self.0.open_orders(since_ms, token).await?), PAGE)?
+            }
+            FirstPoll::RecentChanges(token) => {
+                let from = since_ms.max(connected_ms.saturating_sub(RECENT_MS));
+                let mut recent = self.changes(from, token).await?;
+                recent.records.iter_mut().for_each(unmark_history);
+                recent
+            }
         };
-        let from = since_ms.max(connected_ms.saturating_sub(RECENT_MS));
-        let mut recent = self.changes(from, (!token.is_empty()).then_some(token)).await?;
-        recent.records.iter_mut().for_each(unmark_history);
-        Ok(RecordsPage { next: recent.next.map(|next| format!("{RECENT}{next}")), ..recent })
+        Ok(position.continued(records))
     }
 
     /// A search ends 2 minutes before the request.
@@ -120,7 +125,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::amazon::AmazonSettings;
+    use crate::tests::clients::amazon_settings;
 
     fn has_history(page: &RecordsPage) -> bool {
         let ParseResult::Facts(facts) = &page.records[0].understood else { panic!("{page:?}") };
@@ -139,15 +144,7 @@ mod tests {
             reply_with(200, body.to_string())
         })
         .await;
-        let orders = AmazonOrders::new(&AmazonSettings {
-            base_url: fake.url.clone(),
-            token_url: format!("{}/token", fake.url),
-            client_id: "amzn1.app".into(),
-            client_secret: "secret".into(),
-            refresh_token: "Atzr|1".into(),
-            marketplaces: vec!["ATVPDKIKX0DER".into()],
-            seller_id: "A0SELLER".into(),
-        });
+        let orders = AmazonOrders::new(&amazon_settings(&fake));
         let (source, mut page) = (AmazonSource(orders.unwrap()), RecordsPage::default());
         for is_open in [true, true, false, false] {
             let next = page.next.take();

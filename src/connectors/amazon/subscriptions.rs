@@ -11,7 +11,6 @@ use super::{AmazonSettings, account_with};
 use crate::account::Account;
 use crate::api::{ApiCall, ApiError, Denial};
 use crate::connect::{Subscribing, Subscriptions};
-use crate::report::parsed;
 use crate::settings::ChannelConfig;
 use crate::token::TokenGrant;
 
@@ -83,23 +82,23 @@ impl AmazonOrders {
         let Some((sqs, settings)) = channel.sqs.as_ref().zip(settings) else {
             return Ok(Subscriptions::default());
         };
-        let missing =
-            |reason: String| Ok(Subscriptions { missing: Some(reason), ..Default::default() });
         let Some(arn) = queue_arn(&sqs.queue_url, &sqs.region) else {
-            return missing("Amazon sends to standard queues only. Check sqs.queue_url".into());
+            return Ok(Subscriptions::impossible(
+                "Amazon sends to standard queues only. Check sqs.queue_url",
+            ));
         };
         let grant = TokenGrant::ClientCredentials { scope: Some(SCOPE.into()) };
         let application = account_with(&settings, grant).map_err(ApiError::Unusable)?;
         let response = application.send(ApiCall::get(DESTINATIONS)).await?;
-        let mut all = parsed::<Answered<Vec<Destination>>>(response)?.payload.into_iter();
+        let mut all = response.parsed::<Answered<Vec<Destination>>>()?.payload.into_iter();
         let own = all.find(|one| one.resource.sqs.as_ref().is_some_and(|queue| queue.arn == arn));
         let get = ApiCall::get(SUBSCRIPTION).query("payloadVersion", VERSION);
         let response = self.account.send(get).await?;
         if response.status == 403 {
-            return missing(NO_ROLE.into());
+            return Ok(Subscriptions::impossible(NO_ROLE));
         }
         let existing =
-            response.clone().body_if_found()?.map(|_| parsed::<Answered<Subscription>>(response));
+            response.clone().body_if_found()?.map(|_| response.parsed::<Answered<Subscription>>());
         let existing = existing.transpose()?.map(|result| result.payload);
         let is_own =
             |one: &Subscription| own.as_ref().is_some_and(|to| to.id == one.destination_id);
@@ -112,7 +111,7 @@ impl AmazonOrders {
             Some(one) if is_own(&one) => {
                 return Ok(Subscriptions { found: vec![TOPIC.into()], ..Default::default() });
             }
-            Some(_) => return missing(TAKEN.into()),
+            Some(_) => return Ok(Subscriptions::impossible(TAKEN)),
             None => {}
         }
         let destination = if let Some(own) = own {
@@ -121,16 +120,18 @@ impl AmazonOrders {
             let queue = json!({ "sqs": { "arn": arn } });
             let body = json!({ "name": destination_name(&arn), "resourceSpecification": queue });
             let response = application.send(ApiCall::post(DESTINATIONS).json(&body)).await?;
-            match parsed::<Answered<Destination>>(response) {
+            match response.parsed::<Answered<Destination>>() {
                 Err(ApiError::Refused(reason) | ApiError::Unauthorised(Denial { reason, .. })) => {
-                    return missing(format!("Amazon refuses the queue ({reason}). {POLICY}"));
+                    return Ok(Subscriptions::impossible(format!(
+                        "Amazon refuses the queue ({reason}). {POLICY}"
+                    )));
                 }
                 made => made?.payload,
             }
         };
         let body = json!({ "payloadVersion": VERSION, "destinationId": destination.id });
         match self.account.send(ApiCall::post(SUBSCRIPTION).json(&body)).await?.success() {
-            Err(ApiError::Unauthorised(_)) => missing(NO_ROLE.into()),
+            Err(ApiError::Unauthorised(_)) => Ok(Subscriptions::impossible(NO_ROLE)),
             made => made.map(|_| Subscriptions { made: vec![TOPIC.into()], ..Default::default() }),
         }
     }

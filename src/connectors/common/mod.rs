@@ -9,6 +9,7 @@ pub mod kind;
 pub mod lagging;
 pub mod managed;
 pub mod outcome;
+pub(crate) mod paging;
 pub mod places;
 pub mod pushed;
 pub(crate) mod report;

@@ -5,9 +5,9 @@ use serde_json::Value;
 use super::api::ApiError;
 
 /// Most pages of a list of places.
-pub(crate) const PAGES_MAX: usize = 200;
+const PAGES_MAX: usize = 200;
 /// Places after which no further page is read: ten times as many as a channel may have in the ledger.
-pub(crate) const PLACES_MAX: usize = 10 * types::limits::PLACES_MAX;
+const PLACES_MAX: usize = 10 * types::limits::PLACES_MAX;
 
 /// A place from which a channel sells or ships, as the channel lists it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,11 +33,31 @@ pub(crate) fn listed<T>(
     places.ok_or_else(|| ApiError::Unreadable("it is no list of places".into()))
 }
 
-/// The error for a list of places that goes on after [`PAGES_MAX`] pages or [`PLACES_MAX`] places.
-pub(crate) fn endless() -> ApiError {
-    ApiError::Unusable(format!(
+/// One page of a list of places.
+pub(crate) struct PlacesPage {
+    pub(crate) places: Vec<ListedPlace>,
+    pub(crate) next: Option<String>,
+}
+
+/// Reads the pages of a list of places one after another. `read` gets `next` of the previous page.
+pub(crate) async fn all_places<F: Future<Output = Result<PlacesPage, ApiError>>>(
+    read: impl Fn(Option<String>) -> F,
+) -> Result<Vec<ListedPlace>, ApiError> {
+    let (mut places, mut next) = (Vec::new(), None);
+    for _ in 0..PAGES_MAX {
+        let page = read(next).await?;
+        places.extend(page.places);
+        next = page.next;
+        if next.is_none() {
+            return Ok(places);
+        }
+        if places.len() > PLACES_MAX {
+            break;
+        }
+    }
+    Err(ApiError::Unusable(format!(
         "the list of places has more than {PAGES_MAX} pages or {PLACES_MAX} places"
-    ))
+    )))
 }
 
 /// A text field of a place.

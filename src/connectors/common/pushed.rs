@@ -50,9 +50,7 @@ impl OneByOne {
         if self.outcomes.is_empty() {
             return Err(error);
         }
-        if let PushError::Limited { wait_ms } | PushError::Unavailable { wait_ms } = error {
-            self.wait = self.wait.max(Duration::from_millis(wait_ms));
-        }
+        self.wait = self.wait.max(wait_of(&error));
         Ok(false)
     }
 
@@ -97,6 +95,32 @@ impl FeedTimeouts {
     #[must_use]
     pub fn begin(self) -> Pauses {
         Pauses { next: self.first, max: self.max, ends: Instant::now() + self.total }
+    }
+
+    /// Requests the status of a feed until it is final; `None` if the time is over before. `request` returns `None` if the
+    /// channel does not find the feed, which may happen to a new one.
+    pub(crate) async fn final_status<S, F>(
+        self,
+        feed: &str,
+        request: impl Fn() -> F,
+        is_final: fn(&S) -> bool,
+    ) -> Option<S>
+    where
+        F: Future<Output = Result<Option<TimedResponse<S>>, PushError>>,
+    {
+        let (mut pauses, mut wait) = (self.begin(), Duration::ZERO);
+        while pauses.pause(wait).await {
+            match request().await {
+                Ok(Some(status)) if is_final(&status.value) => return Some(status.value),
+                Ok(Some(status)) => wait = status.wait,
+                Ok(None) => {}
+                Err(error) => {
+                    wait = wait_of(&error);
+                    tracing::debug!(feed, %error, "a feed is asked for again");
+                }
+            }
+        }
+        None
     }
 }
 

@@ -15,9 +15,6 @@ use crate::managed::ManagedStock;
 use crate::places::ListedPlace;
 use crate::settings::ChannelConfig;
 
-/// Begins the names of a first poll's pages of recent changes, which follow its pages of open orders.
-pub(crate) const RECENT: &str = "recent ";
-
 /// Returns the time since which the ledger counts the movements of a channel.
 pub type CountedSince = Arc<dyn Fn() -> Millis + Send + Sync>;
 

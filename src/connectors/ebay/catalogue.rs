@@ -21,7 +21,7 @@ use super::trading::{ListPage, PAGE, only_listing};
 use crate::api::{ApiCall, ApiError};
 use crate::ebay::parser::catalogue::{self, InventoryItem, Offer};
 use crate::ebay::parser::trading::{ListingState, TradingListing, item_of};
-use crate::report::{read_cursor, with_cursor};
+use crate::paging::{no_such_page, read_cursor, with_cursor};
 
 /// The size of pages once one was too large: a listing may have 250 variations. It divides [`PAGE`].
 const SMALL_PAGE: usize = 25;
@@ -84,7 +84,7 @@ impl Ebay {
         cursor: Option<&str>,
     ) -> Result<CataloguePage, ApiError> {
         let cursor = if let Some(cursor) = cursor {
-            serde_json::from_str(cursor).map_err(|_| ApiError::Refused("no such page".into()))?
+            serde_json::from_str(cursor).map_err(|_| no_such_page())?
         } else {
             let call = ApiCall::get("/sell/inventory/v1/inventory_item").query("limit", "1");
             let total = catalogue::total(&self.of_seller(call).await?.success()?);

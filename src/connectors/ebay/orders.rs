@@ -8,6 +8,7 @@ use super::catalogue::CatalogueCache;
 use super::span::Span;
 use crate::PushError;
 use crate::api::{ApiCall, ApiError, ChangesPage, ChannelApi, Credential, HttpResponse};
+use crate::paging::no_such_page;
 use crate::token::{self, ApiToken, ClientIn, TokenGrant};
 
 pub(super) const PATH: &str = "/sell/fulfillment/v1/order";
@@ -95,9 +96,7 @@ impl Ebay {
     ) -> Result<ChangesPage, ApiError> {
         let span = match page {
             None => Span::since(since_ms),
-            Some(page) => {
-                Span::named(page).ok_or_else(|| ApiError::Refused("no such page".into()))?
-            }
+            Some(page) => Span::named(page).ok_or_else(no_such_page)?,
         };
         let (filter, offset) = (span.filter(), span.offset.to_string());
         let call = ApiCall::get(PATH)

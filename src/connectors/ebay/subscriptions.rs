@@ -77,14 +77,12 @@ impl Ebay {
         let Some(endpoint) = channel.webhook_url.as_ref().and(channel.endpoint.as_deref()) else {
             return Ok(Subscriptions::default());
         };
-        let missing =
-            |reason: String| Ok(Subscriptions { missing: Some(reason), ..Default::default() });
         let destination = self.destination(endpoint).await?;
         let subscription = match self.listed(Caller::Seller, SUBSCRIPTIONS).await {
             Err(ApiError::Unauthorised(denial))
                 if denial.status == Some(hyper::StatusCode::FORBIDDEN) =>
             {
-                return missing(NO_SCOPE.into());
+                return Ok(Subscriptions::impossible(NO_SCOPE));
             }
             listed => listed?.subscriptions.into_iter().find(|one| one.topic_id == TOPIC),
         };
@@ -95,19 +93,19 @@ impl Ebay {
             return Ok(Subscriptions::default());
         }
         if is_taken {
-            return missing(TAKEN.into());
+            return Ok(Subscriptions::impossible(TAKEN));
         }
         let is_up = destination.as_ref().is_some_and(|own| own.status == ENABLED);
         let is_on = subscription.as_ref().is_some_and(|own| own.status == ENABLED);
         if subscription.is_none() && !self.set_alert_address(channel).await? {
-            return missing(NO_ALERT_ADDRESS.into());
+            return Ok(Subscriptions::impossible(NO_ALERT_ADDRESS));
         }
         if !is_up || how == Subscribing::Renew {
             match self.enable_destination(channel, endpoint, own_id).await {
                 Err(ApiError::Refused(reason)) => {
-                    return missing(format!(
+                    return Ok(Subscriptions::impossible(format!(
                         "eBay refuses the address {endpoint} ({reason}). It must reach stockraft from the internet by https"
-                    ));
+                    )));
                 }
                 enabled => enabled?,
             }
@@ -121,7 +119,7 @@ impl Ebay {
             None => self.create_subscription(endpoint).await?,
         }
         let mut result = Subscriptions::default();
-        if is_up && is_on { &mut result.found } else { &mut result.made }.push(TOPIC.into());
+        result.add(TOPIC, is_up && is_on);
         Ok(result)
     }
 

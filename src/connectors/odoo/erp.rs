@@ -23,6 +23,7 @@ use crate::erp::{ChangedRecord, ProductCodes, StockPage, StockSelection};
 use crate::odoo::parser::deliveries::{self, Delivery};
 use crate::odoo::parser::sales::{self, Sale};
 use crate::odoo::parser::{MOVE_ID, MoveSettings, kits, names_new_location, poll, stock};
+use crate::paging::no_such_page;
 use crate::source::CountedSince;
 
 /// A database with its settings.
@@ -251,7 +252,7 @@ impl OdooErp {
                 };
                 (Ok(page), listed.next, None)
             }
-            _ => return Err(ApiError::Refused("no such page".into())),
+            _ => return Err(no_such_page()),
         };
         let next = next.map(|after| format!("{what}:{after}")).or(then.map(Into::into));
         Ok(RecordsPage { next, ..read.map_err(ApiError::Unreadable)? })

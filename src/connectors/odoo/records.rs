@@ -21,6 +21,7 @@ use crate::odoo::parser::deliveries::DeliveryLists;
 use crate::odoo::parser::kits::{KitLists, LINE_VARIANTS, VARIANT, mixed_units};
 use crate::odoo::parser::sales::{REFERENCES, SaleLists};
 use crate::odoo::parser::{MoveSettings, is_unplanned};
+use crate::paging::no_such_page;
 
 /// Records on one page.
 const PAGE: usize = 500;
@@ -237,7 +238,7 @@ impl Odoo {
         limit: usize,
     ) -> Result<ChangesPage, ApiError> {
         let after = page.map(str::parse::<u64>).transpose();
-        let after = after.map_err(|_| ApiError::Refused("no such page".into()))?;
+        let after = after.map_err(|_| no_such_page())?;
         let mut domain = domain.to_vec();
         domain.extend(after.map(|id| json!(["id", ">", id])));
         let request = json!({

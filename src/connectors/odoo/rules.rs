@@ -270,10 +270,8 @@ impl OdooErp {
     ) -> Result<Subscriptions, ApiError> {
         let mut all = Subscriptions::default();
         let Some(address) = channel.webhook_address() else { return Ok(all) };
-        let missing = |reason: NoRules| Subscriptions {
-            missing: Some(format!("{}. {}", reason.what, reason.fix)),
-            ..Subscriptions::default()
-        };
+        let missing =
+            |reason: NoRules| Subscriptions::impossible(format!("{}. {}", reason.what, reason.fix));
         let rules = match self.odoo.rules().await? {
             RuleList::Read(rules) => rules,
             RuleList::Impossible(_) if how.deletes() => return Ok(all),

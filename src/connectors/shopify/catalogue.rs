@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use super::download::Download;
 use super::orders::{ShopifyOrders, failed};
 use crate::api::{ApiError, quoted};
+use crate::paging::no_such_page;
 use crate::shopify::parser::catalogue::{
     self, BULK_QUERY, CHANGED_ITEMS_QUERY, CHANGED_VARIANTS_QUERY, PROGRESS_QUERY, START_MUTATION,
 };
@@ -57,7 +58,7 @@ impl ShopifyOrders {
         let paused = self.download.lock().take().filter(|(at, _)| Some(at.as_str()) == cursor);
         let Some(cursor) = cursor else { return self.start_operation().await };
         let parts = cursor.split_once(' ').and_then(|(at, id)| Some((at.parse().ok()?, id)));
-        let (offset, id) = parts.ok_or_else(|| ApiError::Refused("no such page".into()))?;
+        let (offset, id) = parts.ok_or_else(no_such_page)?;
         let mut download = if let Some((_, download)) = paused {
             download
         } else {

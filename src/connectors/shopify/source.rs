@@ -10,9 +10,10 @@ use super::parser::poll;
 use crate::OrderSource;
 use crate::api::ApiError;
 use crate::connect::{Subscribing, Subscriptions};
+use crate::paging::FirstPoll;
 use crate::places::ListedPlace;
 use crate::settings::ChannelConfig;
-use crate::source::{RECENT, within};
+use crate::source::within;
 
 pub(crate) struct ShopifySource(pub(crate) ShopifyOrders);
 
@@ -30,7 +31,6 @@ impl OrderSource for ShopifySource {
         parsed_page(&self.0.changes(since_ms, page).await?)
     }
 
-    /// Lists the unshipped orders, and then all recent changes. An order that ships in between is on the second list.
     async fn first_changes(
         &self,
         since_ms: u64,
@@ -41,12 +41,14 @@ impl OrderSource for ShopifySource {
         if since_ms >= from {
             return self.changes(since_ms, page).await;
         }
-        let Some(cursor) = page.and_then(|page| page.strip_prefix(RECENT)) else {
-            let open = parsed_page(&self.0.unshipped(since_ms, page).await?)?;
-            return Ok(RecordsPage { next: open.next.or_else(|| Some(RECENT.into())), ..open });
+        let position = FirstPoll::at(page);
+        let records = match position {
+            FirstPoll::OpenOrders(cursor) => {
+                parsed_page(&self.0.unshipped(since_ms, cursor).await?)?
+            }
+            FirstPoll::RecentChanges(cursor) => self.changes(from, cursor).await?,
         };
-        let recent = self.changes(from, (!cursor.is_empty()).then_some(cursor)).await?;
-        Ok(RecordsPage { next: recent.next.map(|next| format!("{RECENT}{next}")), ..recent })
+        Ok(position.continued(records))
     }
 
     async fn subscribe(

@@ -8,10 +8,9 @@ use serde_json::json;
 
 use super::orders::WalmartOrders;
 use crate::api::{ApiCall, ApiError, HttpResponse, check_page};
+use crate::paging::{read_cursor, with_cursor};
 use crate::pushed::is_id;
-use crate::report::{
-    ReportApi, ReportStatus, ReportStep, download, parsed, read_cursor, with_cursor,
-};
+use crate::report::{ReportApi, ReportStatus, ReportStep, download};
 use crate::walmart::parser::catalogue::{ItemsPage, REPORT, has_system_problem, item, items};
 
 const ITEMS: &str = "/v3/items";
@@ -146,7 +145,7 @@ impl ReportApi for WalmartOrders {
             .query("reportType", "ITEM")
             .query("reportVersion", "v4")
             .json(&json!({}));
-        Ok(parsed::<Created>(self.send(call).await?)?.request_id)
+        Ok(self.send(call).await?.parsed::<Created>()?.request_id)
     }
 
     async fn status(&self, report: &str) -> Result<ReportStatus, ApiError> {
@@ -156,7 +155,7 @@ impl ReportApi for WalmartOrders {
             request_status: String,
         }
         let response = self.send(ApiCall::get(REQUESTS).segment(report)).await?;
-        Ok(match parsed::<Report>(response)?.request_status.as_str() {
+        Ok(match response.parsed::<Report>()?.request_status.as_str() {
             "READY" => ReportStatus::Ready(report.into()),
             "ERROR" => ReportStatus::Failed,
             _ => ReportStatus::Pending,
@@ -170,7 +169,7 @@ impl ReportApi for WalmartOrders {
             url: String,
         }
         let response = self.send(ApiCall::get(DOWNLOAD).query("requestId", document)).await?;
-        let Document { url } = parsed(response)?;
+        let Document { url } = response.parsed()?;
         download(&url, &self.base_url, ".walmartapis.com", &REPORT).await
     }
 }

@@ -5,12 +5,11 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
 
 use super::WalmartSettings;
 use super::orders::WalmartOrders;
 use super::places::{ShipNode, ship_nodes};
-use crate::api::{ApiCall, ApiError, quoted};
+use crate::api::{ApiCall, ApiError, HttpResponse, quoted};
 use crate::connect::{Examination, Examined, KeyNeed, KindGuide, PromptedKey};
 use crate::settings::CallLimits;
 use crate::walmart::KIND;
@@ -100,7 +99,7 @@ pub(crate) async fn examine(request: Examined<'_>) -> Examination {
     };
     let call = ApiCall::get("/v3/token/detail")
         .basic(&settings.client_id, settings.client_secret.expose());
-    let detail: TokenDetail = match seller.parsed(call).await {
+    let detail: TokenDetail = match seller.send(call).await.and_then(HttpResponse::parsed) {
         Ok(detail) => detail,
         Err(error) => {
             exam.failed("signing in at Walmart", &error, CREDENTIALS);
@@ -159,7 +158,8 @@ async fn locate(
 
 impl WalmartOrders {
     async fn partner_id(&self) -> Result<String, ApiError> {
-        let profile: Profile = self.parsed(ApiCall::get("/v3/settings/partnerprofile")).await?;
+        let profile: Profile =
+            self.send(ApiCall::get("/v3/settings/partnerprofile")).await?.parsed()?;
         Ok(profile.partner.partner_id)
     }
 
@@ -172,9 +172,5 @@ impl WalmartOrders {
             nodes.retain(|node| node.place.id == partner);
         }
         Ok(nodes.pop().map(|node| node.place.id))
-    }
-
-    async fn parsed<T: DeserializeOwned>(&self, call: ApiCall) -> Result<T, ApiError> {
-        parsing::json::read(&self.send(call).await?.success()?).map_err(ApiError::Unreadable)
     }
 }

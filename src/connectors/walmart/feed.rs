@@ -325,34 +325,16 @@ impl WalmartClient {
 
     /// Waits for a feed. If Walmart refuses a whole feed without naming an item, one of its rows makes it invalid.
     async fn finished(&self, id: &str) -> Result<BTreeMap<String, RowOutcome>, PushError> {
-        let (mut pauses, mut wait) = (self.feeds.begin(), Duration::ZERO);
-        while pauses.pause(wait).await {
-            let status: Status = match self.read_if_found(status(id, false, 0)).await {
-                Ok(Some(results)) => {
-                    wait = results.wait;
-                    results.value
-                }
-                // A new feed may not be found at once.
-                Ok(None) => continue,
-                Err(error) => {
-                    wait = wait_of(&error);
-                    tracing::debug!(feed = id, %error, "a feed is asked for again");
-                    continue;
-                }
-            };
-            match status.state.as_str() {
-                "PROCESSED" => return Ok(self.details(id, status.items_received).await),
-                "ERROR" => {
-                    let items = self.details(id, status.items_received).await;
-                    if items.is_empty() {
-                        return Err(PushError::Suspect("Walmart refuses the feed".into()));
-                    }
-                    return Ok(items);
-                }
-                _ => {}
-            }
+        let request = || self.read_if_found(status(id, false, 0));
+        let is_final = |status: &Status| matches!(status.state.as_str(), "PROCESSED" | "ERROR");
+        let Some(status) = self.feeds.final_status(id, request, is_final).await else {
+            return Ok(unknown("the feed is not worked through in time"));
+        };
+        let items = self.details(id, status.items_received).await;
+        if status.state == "ERROR" && items.is_empty() {
+            return Err(PushError::Suspect("Walmart refuses the feed".into()));
         }
-        Ok(unknown("the feed is not worked through in time"))
+        Ok(items)
     }
 
     /// The reported result of each item.

@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::{WalmartSettings, seller};
 use crate::account::Account;
 use crate::api::{ApiCall, ApiError, ChangesPage, HttpResponse};
+use crate::paging::no_such_page;
 use crate::report::ReportReader;
 use runtime::clock;
 
@@ -48,13 +49,12 @@ impl WalmartOrders {
         since_ms: u64,
         page: Option<&str>,
     ) -> Result<ChangesPage, ApiError> {
-        let no_page = || ApiError::Refused("no such page".into());
         let (span, cursor) = match page {
             None => (Span { from: since_ms, until: None }, None),
             Some(page) => {
                 let (span, cursor) = page.split_once(' ').unwrap_or((page, ""));
                 let cursor = Some(cursor).filter(|cursor| !cursor.is_empty());
-                (Span::named(span).ok_or_else(no_page)?, cursor)
+                (Span::named(span).ok_or_else(no_such_page)?, cursor)
             }
         };
         let now_ms = clock::now_ms();
@@ -158,15 +158,7 @@ mod tests {
     }
 
     fn orders(fake: &Fake) -> WalmartOrders {
-        let orders = WalmartOrders::new(&WalmartSettings {
-            base_url: fake.url.clone(),
-            token_url: format!("{}/v3/token", fake.url),
-            client_id: "id".into(),
-            client_secret: "secret".into(),
-            feeds: super::super::FeedType::Inventory,
-            adds_reserved: true,
-        });
-        orders.unwrap()
+        WalmartOrders::new(&crate::tests::clients::walmart_settings(fake)).unwrap()
     }
 
     /// Walmart refuses a call without its headers, returns only a week by default, and refuses more than 180 days.

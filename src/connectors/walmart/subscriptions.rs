@@ -61,11 +61,9 @@ impl WalmartOrders {
             return Ok(all);
         }
         let Some(auth) = auth_details(channel) else {
-            all.missing = Some(
-                "only the scheme \"basic\" is subscribed. Remove the verify setting, or subscribe by hand"
-                    .into(),
-            );
-            return Ok(all);
+            return Ok(Subscriptions::impossible(
+                "only the scheme \"basic\" is subscribed. Remove the verify setting, or subscribe by hand",
+            ));
         };
         for (event, resource) in EVENTS {
             let subscription = own
@@ -95,7 +93,7 @@ impl WalmartOrders {
                     continue;
                 }
             }
-            if is_on { &mut all.found } else { &mut all.made }.push(event.into());
+            all.add(event, is_on);
         }
         Ok(all)
     }

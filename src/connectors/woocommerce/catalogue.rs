@@ -9,6 +9,7 @@ use types::catalogue::Product;
 
 use super::{WoocommerceOrders, modified_since};
 use crate::api::{ApiCall, ApiError, HttpResponse, check_page};
+use crate::paging::read_cursor;
 use crate::woocommerce::parser::catalogue::{self, FIELDS, ProductRow, ProductRows};
 
 const PRODUCTS: &str = "/wp-json/wc/v3/products";
@@ -53,7 +54,7 @@ impl CatalogueList {
 
 /// Leaves out one page, as when a plugin fails on one of its products.
 pub(super) fn skip_part(page: Option<&str>) -> SkippedPart {
-    let at: CatalogueCursor = crate::report::read_cursor(page).unwrap_or_default();
+    let at: CatalogueCursor = read_cursor(page).unwrap_or_default();
     let offset = at.offset + at.list.page_size();
     let rows = if at.list == CatalogueList::Variations { "variations" } else { "products" };
     let name = format!("up to {} {rows} after the id {}", at.list.page_size(), at.last_id);
@@ -115,9 +116,7 @@ impl WoocommerceOrders {
         since_ms: Option<u64>,
         cursor: Option<&str>,
     ) -> Result<ChangedProducts, ApiError> {
-        let at: CatalogueCursor = cursor
-            .map_or_else(|| Ok(CatalogueCursor::default()), serde_json::from_str)
-            .map_err(|_| ApiError::Refused("no such page".into()))?;
+        let at: CatalogueCursor = read_cursor(cursor)?;
         let start_of = |list| CatalogueCursor { list, ..CatalogueCursor::default() };
         let size = at.list.page_size();
         let mut call = match at.list {

@@ -15,6 +15,7 @@ use super::{SCRIPT, modified_since, uncached, unread_key};
 use crate::api::{
     ApiCall, ApiError, ChangesPage, ChannelApi, Credential, HttpResponse, check_page,
 };
+use crate::paging::no_such_page;
 use crate::woocommerce::parser;
 
 /// Most orders on one page, as the API allows.
@@ -96,9 +97,7 @@ impl WoocommerceOrders {
         let (status, list) = if in_trash.is_some() { ("trash", TRASH) } else { ("any", "") };
         let (since_ms, number) = match in_trash.or(page) {
             None | Some("") => (since_ms, 1),
-            Some(page) => {
-                parse_position(page).ok_or_else(|| ApiError::Refused("no such page".into()))?
-            }
+            Some(page) => parse_position(page).ok_or_else(no_such_page)?,
         };
         let call = modified_since(ApiCall::get(PATH).query("status", status), since_ms)
             .query("orderby", "modified")

@@ -92,8 +92,8 @@ impl WoocommerceOrders {
             return Ok(all);
         };
         let Some(mut own) = self.webhooks(&address).await? else {
-            all.missing = Some(format!("the key's user may not see webhooks. {MAY_NOT_SUBSCRIBE}"));
-            return Ok(all);
+            let reason = format!("the key's user may not see webhooks. {MAY_NOT_SUBSCRIBE}");
+            return Ok(Subscriptions::impossible(reason));
         };
         own.sort_by_key(|hook| (hook.status != ACTIVE, hook.id));
         let mut batch = WebhookBatch::default();

@@ -6,6 +6,7 @@ use hyper::{HeaderMap, StatusCode};
 use runtime::clock;
 use runtime::http::retry_after_ms;
 use serde::Deserializer;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::reason::reason;
@@ -58,6 +59,11 @@ impl HttpResponse {
             status if status.is_client_error() => ApiError::Refused(self.complaint()),
             _ => ApiError::Unreachable(self.complaint()),
         })
+    }
+
+    /// The parsed body, if the call succeeded.
+    pub(crate) fn parsed<T: DeserializeOwned>(self) -> Result<T, ApiError> {
+        parsing::json::read(&self.success()?).map_err(ApiError::Unreadable)
     }
 
     /// The body, or `None` if the API says that it does not know the record. A 404 without JSON does not come from the

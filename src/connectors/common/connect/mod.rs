@@ -250,6 +250,18 @@ pub struct Subscriptions {
     pub missing: Option<String>,
 }
 
+impl Subscriptions {
+    /// No subscription can be made, for this reason.
+    pub(crate) fn impossible(reason: impl Into<String>) -> Self {
+        Self { missing: Some(reason.into()), ..Self::default() }
+    }
+
+    /// Adds a topic that works now.
+    pub(crate) fn add(&mut self, topic: &str, was_working: bool) {
+        if was_working { &mut self.found } else { &mut self.made }.push(topic.into());
+    }
+}
+
 /// An operation on a channel's subscriptions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subscribing {

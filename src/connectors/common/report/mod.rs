@@ -13,7 +13,6 @@ use hyper::header::CONTENT_TYPE;
 use parking_lot::Mutex;
 use parsing::catalogue::CataloguePage;
 use parsing::report::{ListingReport, ReportLayout};
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::api::{ApiCall, ApiError, ChannelApi, HttpResponse};
@@ -200,24 +199,6 @@ pub(crate) fn split_url(
     }
     let target = uri.path_and_query().map_or("/", |target| target.as_str());
     Ok((format!("{}://{authority}", scheme.unwrap_or("https")), target.into()))
-}
-
-/// Parses a successful answer.
-pub(crate) fn parsed<T: DeserializeOwned>(response: HttpResponse) -> Result<T, ApiError> {
-    parsing::json::read(&response.success()?).map_err(ApiError::Unreadable)
-}
-
-/// Parses a cursor. Without one, a reading begins.
-pub(crate) fn read_cursor<T: DeserializeOwned + Default>(
-    page: Option<&str>,
-) -> Result<T, ApiError> {
-    let cursor = page.map_or_else(|| Ok(T::default()), serde_json::from_str);
-    cursor.map_err(|_| ApiError::Refused("no such page".into()))
-}
-
-/// Sets the cursor of a page.
-pub(crate) fn with_cursor(page: CataloguePage, next: Option<impl Serialize>) -> CataloguePage {
-    CataloguePage { next: next.and_then(|next| serde_json::to_string(&next).ok()), ..page }
 }
 
 #[cfg(test)]
