@@ -43,7 +43,7 @@ pub struct FileQuery {
     pub columns: Option<String>,
     /// The sheet of a workbook that has several tables.
     pub sheet: Option<String>,
-    /// The encoding of a text that is not UTF-8, UTF-16 or Windows-1252.
+    /// The encoding of a text that is not UTF-8 or UTF-16. By default it is guessed.
     pub encoding: Option<String>,
     /// The zone of times that name none: `Europe/Berlin` or `+01:00`. UTC if not given.
     pub time_zone: Option<String>,

@@ -2,12 +2,15 @@
 
 use std::borrow::Cow;
 
-use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
 use crate::{LineError, Reading, quoted};
 
 /// Bytes by which UTF-16 without a mark is recognised.
 const SAMPLE_BYTES: usize = 512;
+/// Bytes by which a code page is recognised. The detector is slow, so it gets only lines that are not ASCII.
+const CODE_PAGE_SAMPLE_BYTES: usize = 64 << 10;
 /// The beginnings of files that are no table, with the cure.
 const OTHERS: [(&[u8], &str); 4] = [
     (b"%PDF", "this is a PDF document; export the table as CSV or xlsx"),
@@ -22,7 +25,7 @@ pub fn is_workbook(bytes: &[u8]) -> bool {
     bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0")
 }
 
-/// Decodes by the byte order mark, or by a label, or as the first that fits of UTF-16, UTF-8 and Windows-1252.
+/// Decodes by the byte order mark, or by a label, or as the first that fits of UTF-16, UTF-8 and a code page.
 pub(crate) fn decode<'a>(
     bytes: &'a [u8],
     label: Option<&str>,
@@ -41,14 +44,25 @@ pub(crate) fn decode<'a>(
         // A file with a damaged character, or of two sources, is still UTF-8: its other names must not be changed.
         let mut valid = bytes.utf8_chunks().map(|chunk| chunk.valid());
         let is_utf_8 = str::from_utf8(bytes).is_ok() || valid.any(|text| !text.is_ascii());
-        if is_utf_8 { UTF_8 } else { WINDOWS_1252 }
+        if is_utf_8 { UTF_8 } else { code_page(bytes, reading) }
     });
-    if detected.is_none() && encoding == WINDOWS_1252 {
-        let note =
-            "it is not UTF-8, and was read as Windows-1252: if names look wrong, name its encoding";
-        reading.assume(note.into());
-    }
     Ok(encoding.decode_with_bom_removal(bytes).0)
+}
+
+/// Guesses the code page, and notes the guess for the preview.
+fn code_page(bytes: &[u8], reading: &mut Reading) -> &'static Encoding {
+    let lines =
+        bytes.split_inclusive(|byte| b"\r\n".contains(byte)).filter(|line| !line.is_ascii());
+    let sample: Vec<u8> = lines.flatten().copied().take(CODE_PAGE_SAMPLE_BYTES).collect();
+    let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
+    detector.feed(&sample, false);
+    // Without the hint of a Western country, short French and Portuguese files often pass for Central European ones.
+    let encoding = detector.guess(Some(b"de"), Utf8Detection::Deny);
+    let name = encoding.name().replace("windows", "Windows");
+    reading.assume(format!(
+        "it is not UTF-8, and was read as {name}: if names look wrong, name its encoding"
+    ));
+    encoding
 }
 
 /// A header has Latin letters, which have a zero as every second byte in UTF-16.

@@ -47,7 +47,7 @@ pub(super) struct FileArgs {
     /// The sheet of a workbook that has several tables.
     #[arg(long)]
     sheet: Option<String>,
-    /// The encoding of a text that is not UTF-8, UTF-16 or Windows-1252, such as windows-1250.
+    /// The encoding of a text that is not UTF-8 or UTF-16, such as windows-1250. By default it is guessed.
     #[arg(long)]
     encoding: Option<String>,
     /// The time zone for times without one, such as Europe/Berlin or +01:00. Defaults to this machine's.

@@ -28,6 +28,21 @@ fn levels(bytes: impl AsRef<[u8]>) -> Result<String, String> {
     levels_of(Document::Text(bytes.as_ref()), FileOptions::default())
 }
 
+// Excel saves CSV in the code page of the user's language, and does not name it.
+#[test]
+fn a_code_page_is_recognised() {
+    for (encoding, skus) in [
+        (encoding_rs::WINDOWS_1252, ["CRÈME", "GIFT-10€"]),
+        (encoding_rs::WINDOWS_1252, ["PÃO", "CUP-½"]),
+        (encoding_rs::WINDOWS_1251, ["Кружка", "Футболка"]),
+        (encoding_rs::WINDOWS_1253, ["Κούπα", "Κόκκινο"]),
+    ] {
+        let [first, second] = skus;
+        let text = format!("sku,on_hand\r\n{first},5\r\n{second},7\r\n");
+        assert_eq!(levels(encoding.encode(&text).0), Ok(format!("{first}=5 {second}=7")));
+    }
+}
+
 #[test]
 fn usual_forms_mean_the_same() {
     let plain = "sku,on_hand\nGRÖSSE,97\nCUP,1250\n";
