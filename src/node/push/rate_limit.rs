@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use connectors::api::budget::{self, Priority, Work};
 use parking_lot::Mutex;
-use runtime::Backoff;
+use runtime::{Backoff, TokenBucket};
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 use tokio::time::Instant;
@@ -22,6 +22,8 @@ const FAILURES_MAX: u32 = 3;
 const PROBE_MAX: Duration = Duration::from_secs(60);
 /// How often a call that waits for another's probe checks again.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// The longest wait for a token before a call checks again.
+const TOKEN_WAIT_MAX: Duration = Duration::from_secs(60);
 /// Calls that must be allowed at once before one is made only to save time. A reading and a push still find theirs then.
 const SPARE_FROM: usize = 4;
 
@@ -49,11 +51,8 @@ pub(super) struct RateLimiter {
 }
 
 struct RateLimiterInner {
-    per_second: f64,
-    burst: f64,
-    /// Calls that may be made at `filled`: at most `burst`.
-    tokens: f64,
-    filled: Instant,
+    /// One token for each call.
+    bucket: TokenBucket,
     /// No call is made before this time.
     not_before: Instant,
     /// The pause after the next failure.
@@ -71,13 +70,9 @@ struct RateLimiterInner {
 impl RateLimiter {
     /// Creates an empty bucket, because another node may have just used up the channel's burst.
     pub(super) fn new() -> Self {
-        let now = Instant::now();
         let inner = RateLimiterInner {
-            per_second: 1.0,
-            burst: 1.0,
-            tokens: 0.0,
-            filled: now,
-            not_before: now,
+            bucket: TokenBucket::empty(1.0, 1.0, 1.0),
+            not_before: Instant::now(),
             pause: PAUSE_MIN,
             failures: 0,
             probe: None,
@@ -90,25 +85,22 @@ impl RateLimiter {
     /// Sets what the channel allows from now on: thousandths of a call a second, and calls at once.
     pub(super) fn allow(&self, rate_milli: u64, burst: u64) {
         let float = |n: u64| u32::try_from(n).map_or(f64::from(u32::MAX), f64::from);
-        let mut inner = self.inner.lock();
-        inner.fill();
-        inner.per_second = float(rate_milli.max(1)) / 1_000.0;
-        inner.burst = float(burst.max(1));
-        inner.tokens = inner.tokens.min(inner.burst);
+        let bucket = &mut self.inner.lock().bucket;
+        bucket.fill();
+        bucket.per_second = float(rate_milli.max(1)) / 1_000.0;
+        bucket.burst = float(burst.max(1));
+        bucket.tokens = bucket.tokens.min(bucket.burst);
     }
 
     /// Empties the bucket, because another node called the channel until now.
     pub(super) fn empty(&self) {
-        let mut inner = self.inner.lock();
-        inner.fill();
-        inner.tokens = 0.0;
+        self.inner.lock().bucket.take(f64::INFINITY);
     }
 
     /// Calls that may be made at once.
     pub(super) fn at_once(&self) -> usize {
-        let mut inner = self.inner.lock();
-        inner.fill();
-        let whole = (1..16_u32).take_while(|n| f64::from(*n) <= inner.tokens).last();
+        let tokens = self.inner.lock().bucket.fill();
+        let whole = (1..16_u32).take_while(|n| f64::from(*n) <= tokens).last();
         usize::try_from(whole.unwrap_or(0)).unwrap_or(0)
     }
 
@@ -120,8 +112,8 @@ impl RateLimiter {
     /// Calls that are allowed now, with fractions. Zero while the channel has asked for a pause.
     pub(super) fn allowed(&self) -> f64 {
         let mut inner = self.inner.lock();
-        inner.fill();
-        if Instant::now() < inner.not_before { 0.0 } else { inner.tokens.max(0.0) }
+        let tokens = inner.bucket.fill();
+        if Instant::now() < inner.not_before { 0.0 } else { tokens }
     }
 
     /// Waits until a call is allowed.
@@ -185,7 +177,7 @@ impl RateLimiter {
     /// Records that the channel limits calls and asks for a pause of `wait`. It is alive.
     pub(super) fn limited(&self, wait: Duration) {
         let mut inner = self.inner.lock();
-        (inner.tokens, inner.probe) = (0.0, None);
+        (inner.bucket.tokens, inner.probe) = (0.0, None);
         inner.rest(wait);
     }
 
@@ -245,13 +237,6 @@ async fn rest_until(until: Instant, opened: Notified<'_>) {
 }
 
 impl RateLimiterInner {
-    fn fill(&mut self) {
-        let now = Instant::now();
-        let elapsed = now.duration_since(self.filled).as_secs_f64();
-        self.tokens = (self.tokens + elapsed * self.per_second).min(self.burst);
-        self.filled = now;
-    }
-
     /// Pauses for at least `wait`. A shorter wish of another answer does not end a longer pause.
     fn rest(&mut self, wait: Duration) {
         self.not_before = self.not_before.max(Instant::now() + wait);
@@ -268,24 +253,21 @@ impl RateLimiterInner {
         if probes && nth == Nth::First {
             return Some(now + CHECK_INTERVAL);
         }
-        self.fill();
+        let bucket = &mut self.bucket;
+        bucket.fill();
         let requested = match urgency {
             Urgency::Quick => 1.0,
             Urgency::Slow if self.quick > 0 => return Some(now + CHECK_INTERVAL),
             // Leaves a token for an urgent call of the next second.
-            Urgency::Slow => 1.0 + ((self.burst - 1.0) / 2.0).clamp(0.0, self.per_second),
+            Urgency::Slow => 1.0 + ((bucket.burst - 1.0) / 2.0).clamp(0.0, bucket.per_second),
         };
-        if self.tokens >= requested {
-            return None;
-        }
-        let missing = (requested - self.tokens) / self.per_second;
-        Some(now + Duration::from_secs_f64(missing.clamp(0.001, 60.0)))
+        bucket.wait_for(requested, TOKEN_WAIT_MAX).map(|wait| now + wait)
     }
 
     /// Takes a token. Status checks of a feed count as no probe: they go on for minutes, and their result is only
     /// recorded when the feed has ended.
     fn take(&mut self, nth: Nth) {
-        self.tokens -= 1.0;
+        self.bucket.take(1.0);
         if self.failures >= FAILURES_MAX && nth == Nth::First {
             self.probe = Some(Instant::now());
         }

@@ -9,6 +9,7 @@
 //! | [`task`] | starts tasks |
 //! | [`terminal`] | prints lines, and waits for signals |
 //! | [`text`] | encodes parts of URLs, and forms plurals |
+//! | `token_bucket` | counts the calls that a rate limit allows |
 #![forbid(unsafe_code)]
 
 mod backoff;
@@ -18,5 +19,7 @@ pub mod reach;
 pub mod task;
 pub mod terminal;
 pub mod text;
+mod token_bucket;
 
 pub use backoff::Backoff;
+pub use token_bucket::TokenBucket;
