@@ -12,15 +12,16 @@ use parsing::{ParseResult, Parsed};
 use runtime::Backoff;
 use state::channel::connections::Stage;
 use state::command::Fact;
-use state::links::catalogue::{CatalogueFact, Presence, Product};
+use state::links::catalogue::{CatalogueFact, ChannelCatalogue, Presence, Product};
 use state::links::names::ItemId;
 use state::{Id, State};
 use tokio::time::Instant;
 
 use super::audit::list::{ListRequests, ListTap};
 use super::quantities::ProductCall;
+use super::schedule::{Job, Next};
 use super::skipped::{SkippedParts, may_concern_part};
-use super::{CHECK_INTERVAL, IDLE, PollPause, Poller, fault};
+use super::{CHECK_INTERVAL, IDLE, PollPause, Poller};
 use crate::inbox::RecordStore;
 use crate::inbox::accept::AcceptError;
 use crate::inbox::delivery::{WebhookAction, deliver};
@@ -69,7 +70,13 @@ struct Reading {
 }
 
 /// The progress of the work.
-struct Progress {
+struct Progress<'a> {
+    audit: &'a ListRequests,
+    /// When this turn began.
+    turn_at: Instant,
+    /// True if sales wait to be pushed, and the last time when none did or a call was made.
+    has_sales: bool,
+    quiet_at: Instant,
     reading: Option<Reading>,
     /// The audit that waits for the next reading.
     tap: Option<ListTap>,
@@ -121,10 +128,53 @@ pub(super) fn news(state: &State, channel: &str, products: Vec<Product>) -> Vec<
     facts
 }
 
+impl<A: ClusterView, S: RecordStore> Job<A, S> for Progress<'_> {
+    fn observe(&mut self, poller: &Poller<A, S>) {
+        (self.turn_at, self.has_sales) = (Instant::now(), poller.has_waiting_sales());
+        if !self.has_sales {
+            self.quiet_at = self.turn_at;
+        }
+        if let Some(tap) = self.audit.lock().take() {
+            // An audit needs all pages, and waits neither for another reading nor for the listings that the last one left out.
+            (self.reading, self.page_failures) = (None, 0);
+            (self.tap, self.left_out) = (Some(tap), Vec::new());
+        }
+    }
+
+    async fn step(&mut self, poller: &Poller<A, S>) -> Next {
+        let is_quiet = !self.has_sales || self.quiet_at + GIVES_WAY <= self.turn_at;
+        if !poller.call_next(self, is_quiet).await {
+            return self.rest();
+        }
+        self.quiet_at = Instant::now();
+        Next::Now
+    }
+
+    async fn stand_by(&mut self, poller: &Poller<A, S>) -> Next {
+        (self.reading, self.tap) = (None, None);
+        poller.note(ChannelWork::Catalogue, None);
+        self.rest()
+    }
+}
+
+impl Progress<'_> {
+    /// Rests until a pause ends, or the state has changed.
+    fn rest(&self) -> Next {
+        let now = self.turn_at;
+        let times = [self.call_at, self.page_at, self.fetch_at, self.quiet_at + GIVES_WAY];
+        let latest = times.into_iter().filter(|at| *at > now).fold(now + IDLE, Instant::min);
+        Next::OnChangeBetween { earliest: Some(latest.min(now + CHECK_INTERVAL)), latest }
+    }
+}
+
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     pub(super) async fn follow_catalogue(&self, audit: &ListRequests) {
-        let (mut changed, now) = (self.cluster.watch(), Instant::now());
+        let now = Instant::now();
         let mut progress = Progress {
+            audit,
+            turn_at: now,
+            has_sales: false,
+            quiet_at: now,
             reading: None,
             tap: None,
             began: None,
@@ -140,36 +190,16 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             call_at: now,
             serial: 0,
         };
-        let mut quiet_at = now;
-        loop {
-            changed.borrow_and_update();
-            let (name, now) = (self.channel.name.as_str(), Instant::now());
-            let has_sales = self.cluster.read_state(|state| state.urgent().count(name) > 0);
-            quiet_at = if has_sales { quiet_at } else { now };
-            if let Some(tap) = audit.lock().take() {
-                // An audit needs all pages, and waits neither for another reading nor for the listings that the last one left out.
-                (progress.reading, progress.page_failures) = (None, 0);
-                (progress.tap, progress.left_out) = (Some(tap), Vec::new());
-            }
-            if !self.is_mine() {
-                (progress.reading, progress.tap) = (None, None);
-                self.metrics.notes.set(name, ChannelWork::Catalogue, None);
-            } else if self.call_next(&mut progress, !has_sales || quiet_at + GIVES_WAY <= now).await
-            {
-                quiet_at = Instant::now();
-                continue;
-            }
-            let times =
-                [progress.call_at, progress.page_at, progress.fetch_at, quiet_at + GIVES_WAY];
-            let next = times.into_iter().filter(|at| *at > now).fold(now + IDLE, Instant::min);
-            tokio::time::sleep_until(next.min(now + CHECK_INTERVAL)).await;
-            // Both a change and the timeout lead to another look.
-            let _ = tokio::time::timeout_at(next, changed.changed()).await;
-        }
+        self.schedule(&mut progress).await;
+    }
+
+    /// The state's record of the channel's catalogue.
+    pub(super) fn catalogue(&self) -> ChannelCatalogue {
+        self.cluster.read_state(|state| state.data().catalogues.of(&self.channel.name))
     }
 
     /// Makes the most urgent call that is due. Returns false if there is none.
-    async fn call_next(&self, progress: &mut Progress, is_quiet: bool) -> bool {
+    async fn call_next(&self, progress: &mut Progress<'_>, is_quiet: bool) -> bool {
         let (name, now) = (self.channel.name.as_str(), Instant::now());
         let allowed = self.allowed_calls();
         let may_call = is_quiet && progress.call_at <= now && self.has_spare_calls();
@@ -206,7 +236,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     }
 
     /// Begins a reading if one is due. Returns true if the next page of a reading is due.
-    fn begin_reading(&self, progress: &mut Progress) -> bool {
+    fn begin_reading(&self, progress: &mut Progress<'_>) -> bool {
         let (catalogue, now) = self
             .cluster
             .read_state(|state| (state.data().catalogues.of(&self.channel.name), state.data().now));
@@ -240,9 +270,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         progress.reading.is_some() && may_go_on
     }
 
-    async fn read_page(&self, progress: &mut Progress) {
+    async fn read_page(&self, progress: &mut Progress<'_>) {
         let Some(mut reading) = progress.reading.take() else { return };
-        let name = self.channel.name.as_str();
         let baseline = self.baseline(ProductCall::Catalogue);
         let request =
             with_priority(reading.priority, self.source.catalogue(reading.page.as_deref()));
@@ -263,11 +292,9 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             }
             Ok(None) => {
                 (progress.began, progress.has_failed) = (Some(reading.began), false);
-                let is_requested = self
-                    .cluster
-                    .read_state(|state| state.data().catalogues.of(name).requested_at > 0);
+                let is_requested = self.catalogue().requested_at > 0;
                 let note = is_requested.then(|| NoteKind::CatalogueUnsupported.into());
-                return self.metrics.notes.set(name, ChannelWork::Catalogue, note);
+                return self.record_reading(note);
             }
             Err(error) => Err(error.into()),
         };
@@ -287,11 +314,11 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     }
 
     fn record_reading(&self, note: Option<Note>) {
-        self.metrics.notes.set(&self.channel.name, ChannelWork::Catalogue, note);
+        self.note(ChannelWork::Catalogue, note);
     }
 
     /// Ends a reading that has come to its last page. One with skipped parts is repeated after a while.
-    fn end_reading(&self, progress: &mut Progress, reading: Reading) {
+    fn end_reading(&self, progress: &mut Progress<'_>, reading: Reading) {
         let skipped = reading.skipped.reason();
         (progress.began, progress.page_failures) = (Some(reading.began), 0);
         (progress.has_failed, progress.is_partial) = (skipped.is_some(), skipped.is_some());
@@ -308,7 +335,12 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     }
 
     /// Tries a page again, goes around it, or gives the reading up.
-    async fn fail_page(&self, progress: &mut Progress, mut reading: Reading, cause: &PollPause) {
+    async fn fail_page(
+        &self,
+        progress: &mut Progress<'_>,
+        mut reading: Reading,
+        cause: &PollPause,
+    ) {
         let name = self.channel.name.as_str();
         tracing::warn!(channel = name, why = %cause, "the catalogue cannot be read, and is tried again later");
         progress.page_failures += 1;
@@ -324,8 +356,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let error = if let PollPause::Api(error) = cause { Some(error) } else { None };
         let is_denied = matches!(error, Some(connectors::api::ApiError::Unauthorised(_)));
         let kind = if is_denied { NoteKind::CatalogueDenied } else { NoteKind::CatalogueFailing };
-        let failing =
-            kind(error.map_or("", |error| fault::suggested_fix(self.channel.kind, error)));
+        let failing = kind(cause.suggested_fix(self.channel.kind));
         let mut reason = cause.to_string();
         if let Some(error) = error.filter(|error| !reading.has_ended && may_concern_part(error)) {
             let part = self.source.skip_catalogue_part(reading.page.as_deref());
@@ -358,7 +389,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     /// Stores the news of a page. Returns true if it was the last.
     async fn keep_catalogue_page(
         &self,
-        progress: &mut Progress,
+        progress: &mut Progress<'_>,
         reading: &mut Reading,
         page: CataloguePage,
     ) -> Result<bool, PollPause> {
@@ -411,7 +442,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         Ok(true)
     }
 
-    async fn fetch_listing(&self, progress: &mut Progress, id: &Id) {
+    async fn fetch_listing(&self, progress: &mut Progress<'_>, id: &Id) {
         let is_on = self.channel.poll.catalogue().0 > 0;
         let baseline = self.baseline(ProductCall::LookUp);
         let response =
@@ -464,7 +495,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     /// Stores facts behind those of sales. They keep their order.
     async fn record_catalogue(
         &self,
-        progress: &mut Progress,
+        progress: &mut Progress<'_>,
         facts: Vec<CatalogueFact>,
     ) -> Result<(), AcceptError> {
         progress.serial += 1;

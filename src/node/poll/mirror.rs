@@ -10,16 +10,16 @@ use std::time::Duration;
 use connectors::api::ApiError;
 use connectors::managed::{ManagedLevels, ManagedPlace, ManagedPlaces, ManagedStock};
 use parsing::managed::ManagedLevel;
-use runtime::Backoff;
-use state::Data;
 use state::channel::connections::Stage;
 use state::command::Fact;
 use state::links::catalogue::{CatalogueEntry, LinkState, Presence, Tracking};
 use state::links::names::ItemId;
 use state::locations::{MirrorFact, MirroredLevel, mirror_location};
+use state::{Data, Millis};
 use tokio::time::{Instant, sleep};
 
-use super::{CHECK_INTERVAL, IDLE, PollPause, Poller, fault};
+use super::schedule::{Job, Next, Retries};
+use super::{IDLE, PollPause, Poller};
 use crate::inbox::RecordStore;
 use crate::metrics::notes::{ChannelWork, NoteKind};
 use crate::replica::cluster_view::ClusterView;
@@ -98,49 +98,69 @@ fn news(data: &Data, location: &str, free: &BTreeMap<String, i64>) -> Vec<Mirror
     rows.collect()
 }
 
+struct MirrorReadings<'a> {
+    stock: &'a dyn ManagedStock,
+    stocked: StockedListings,
+    due: Instant,
+    /// The last catalogue, drift check and requested audit that a reading has followed.
+    occasion: Option<(Option<Millis>, u64, Millis)>,
+    retries: Retries,
+}
+
+impl<A: ClusterView, S: RecordStore> Job<A, S> for MirrorReadings<'_> {
+    fn runs_here(&self, poller: &Poller<A, S>) -> bool {
+        poller.is_mine() && poller.stage() != Stage::Catalogue
+    }
+
+    async fn step(&mut self, poller: &Poller<A, S>) -> Next {
+        let name = poller.channel.name.as_str();
+        let catalogue_read =
+            poller.cluster.read_state(|state| state.data().catalogues.of(name).read);
+        let requested_at = poller.reading_requested_at();
+        // A new catalogue may link further listings. A check for drift and a requested audit cover all quantities.
+        let newest = (catalogue_read, poller.reconciled(), requested_at);
+        if self.occasion.replace(newest) == Some(newest) && Instant::now() < self.due {
+            return Next::OnChange(IDLE);
+        }
+        let began = Instant::now();
+        let failure = poller.read_mirrors(self.stock, &mut self.stocked).await.err();
+        poller.report_reading(requested_at, failure.as_ref().map(ToString::to_string)).await;
+        let pause = if let Some(reason) = &failure {
+            reason.pause(self.retries.failed())
+        } else {
+            self.retries.reset();
+            (began.elapsed() * 2).clamp(EVERY, EVERY_MAX)
+        };
+        self.due = Instant::now() + pause;
+        let is_lasting = self.retries.failures >= FAILURES_MAX;
+        let note = failure.filter(|reason| !reason.passes() || is_lasting).map(|reason| {
+            let fix = match &reason {
+                PollPause::Api(ApiError::Unauthorised(_)) => self.stock.permission(),
+                other => other.suggested_fix(poller.channel.kind),
+            };
+            NoteKind::MirrorsFailing(fix).with(reason)
+        });
+        poller.note(ChannelWork::Mirrors, note);
+        Next::OnChange(IDLE)
+    }
+
+    async fn stand_by(&mut self, poller: &Poller<A, S>) -> Next {
+        poller.note(ChannelWork::Mirrors, None);
+        Next::OnChange(IDLE)
+    }
+}
+
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     pub(super) async fn mirror_stock(&self) {
         let Some(stock) = self.source.managed_stock() else { return };
-        let (name, mut changed) = (self.channel.name.as_str(), self.cluster.watch());
-        let (mut due, mut occasion, mut failures) = (Instant::now(), None, 0);
-        let mut stocked = StockedListings::new();
-        loop {
-            changed.borrow_and_update();
-            let catalogue_read =
-                self.cluster.read_state(|state| state.data().catalogues.of(name).read);
-            let requested_at = self.reading_requested_at();
-            // A new catalogue may link further listings. A check for drift and a requested audit cover all quantities.
-            let newest = Some((catalogue_read, self.reconciled(), requested_at));
-            if !self.is_mine() || self.stage() == Stage::Catalogue {
-                self.metrics.notes.set(name, ChannelWork::Mirrors, None);
-            } else if std::mem::replace(&mut occasion, newest) != newest || due <= Instant::now() {
-                let began = Instant::now();
-                let failure = self.read_mirrors(stock, &mut stocked).await.err();
-                self.report_reading(requested_at, failure.as_ref().map(ToString::to_string)).await;
-                failures = if failure.is_some() { failures + 1 } else { 0 };
-                let default_interval = (began.elapsed() * 2).clamp(EVERY, EVERY_MAX);
-                let retry = |reason: &PollPause| {
-                    reason.pause(Backoff::new(PAUSE, EVERY).delay(failures - 1))
-                };
-                due = Instant::now() + failure.as_ref().map_or(default_interval, retry);
-                let failure = failure.filter(|reason| !reason.passes() || failures >= FAILURES_MAX);
-                let note = failure.map(|reason| {
-                    NoteKind::MirrorsFailing(self.advice(stock, &reason)).with(reason)
-                });
-                self.metrics.notes.set(name, ChannelWork::Mirrors, note);
-            }
-            sleep(CHECK_INTERVAL).await;
-            // Both a change and the timeout lead to another look.
-            let _ = tokio::time::timeout(IDLE, changed.changed()).await;
-        }
-    }
-
-    fn advice(&self, stock: &dyn ManagedStock, reason: &PollPause) -> &'static str {
-        match reason {
-            PollPause::Api(ApiError::Unauthorised(_)) => stock.permission(),
-            PollPause::Api(error) => fault::suggested_fix(self.channel.kind, error),
-            PollPause::Later(_) | PollPause::Endless(_) | PollPause::Restored => "",
-        }
+        let mut readings = MirrorReadings {
+            stock,
+            stocked: StockedListings::new(),
+            due: Instant::now(),
+            occasion: None,
+            retries: Retries::new(PAUSE, EVERY),
+        };
+        self.schedule(&mut readings).await;
     }
 
     /// Reads all places. A seller who uses none may lack the permission, so only the failure of a used place counts.

@@ -1,5 +1,5 @@
-//! Bounds the pages of one poll, in number and in pace. A channel decides whether there is a next page, and a faulty one
-//! always says yes.
+//! Walks the pages of a list, and bounds them in number and in pace. A channel decides whether there is a next page, and a
+//! faulty one always says yes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -7,6 +7,8 @@ use std::time::Duration;
 use parsing::poll::RecordsPage;
 use sha2::{Digest, Sha256};
 use state::Key;
+
+use super::PollPause;
 
 /// Most pages of one poll. The first poll of a shop with a million orders has fewer.
 const PAGES_MAX: usize = 100_000;
@@ -22,9 +24,11 @@ const FRUITLESS_PAUSE: Duration = Duration::from_secs(1);
 const FIX: &str = "Changes behind these pages are not found. Check the paging of the shop or its adapter, and any \
                     cache in front of it";
 
-/// The pages that a poll has read, but for its last.
+/// The position in a list, and the pages before it.
 #[derive(Debug, Default)]
-pub(super) struct PagesRead {
+pub(super) struct PageWalk {
+    /// The page to ask for; `None` for the first.
+    page: Option<String>,
     /// Hashes of the names of the next pages, one for each page.
     names: BTreeSet<Key>,
     /// Hashes of the pages' records.
@@ -39,9 +43,24 @@ pub(super) fn content(page: &RecordsPage) -> Option<Key> {
     (!page.records.is_empty()).then(|| connectors::key(&hash.finalize()))
 }
 
-impl PagesRead {
-    /// Counts a page that names a next one. The error says why the poll must be given up.
-    pub(super) fn count(&mut self, content: Option<Key>, next: &str) -> Result<(), String> {
+impl PageWalk {
+    /// The page to ask for; `None` for the first.
+    pub(super) fn page(&self) -> Option<&str> {
+        self.page.as_deref()
+    }
+
+    pub(super) const fn is_first(&self) -> bool {
+        self.page.is_none()
+    }
+
+    /// Moves behind a page that was handled. Returns true if it was the last, and fails if the walk would never end. The
+    /// last page stays the one to ask for, in case the end of the walk cannot be recorded.
+    pub(super) fn advance(
+        &mut self,
+        content: Option<Key>,
+        next: Option<String>,
+    ) -> Result<bool, PollPause> {
+        let Some(next) = next else { return Ok(true) };
         let is_new = content.is_some_and(|content| self.contents.insert(content));
         self.fruitless = if is_new { 0 } else { self.fruitless + 1 };
         let reason = if !self.names.insert(connectors::key(next.as_bytes())) {
@@ -51,9 +70,10 @@ impl PagesRead {
         } else if self.names.len() >= PAGES_MAX {
             format!("the shop names more than {PAGES_MAX} pages; a shorter poll.reach has fewer")
         } else {
-            return Ok(());
+            self.page = Some(next);
+            return Ok(false);
         };
-        Err(format!("a poll was given up: {reason}. {FIX}"))
+        Err(PollPause::Endless(format!("a poll was given up: {reason}. {FIX}")))
     }
 
     /// The pause before the next page.
@@ -86,8 +106,8 @@ mod tests {
     // A channel that invents new records without end would fill the memory. A long first poll must not be given up.
     #[test]
     fn pages_with_new_records_are_bounded_too() {
-        let mut pages = PagesRead::default();
-        let mut count = |n: u128| pages.count(Some(n.to_be_bytes()), &n.to_string());
+        let mut pages = PageWalk::default();
+        let mut count = |n: u128| pages.advance(Some(n.to_be_bytes()), Some(n.to_string()));
         let read = (0..).take(2 * PAGES_MAX).take_while(|n| count(*n).is_ok()).count();
         assert_eq!((read + 1, pages.pause()), (PAGES_MAX, PAUSE));
     }

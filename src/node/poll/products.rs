@@ -12,7 +12,6 @@ use std::time::Duration;
 use connectors::api::budget::{Priority, with_priority};
 use parsing::catalogue::{ChangedProducts, ProductOutline};
 use parsing::listings::alone;
-use runtime::Backoff;
 use state::channel::connections::Stage;
 use state::command::Fact;
 use state::limits::{DAY_MS, WANTED_LISTINGS_MAX};
@@ -29,7 +28,8 @@ use super::catalogue::news;
 use super::quantities::ProductCall;
 use super::quick::lists_within_ms;
 use super::round::PollRound;
-use super::{IDLE, PROPOSE_TIMEOUT, PollPause, Poller, RETRY_DELAY_MAX, fault};
+use super::schedule::{Job, Next, Retries};
+use super::{IDLE, PROPOSE_TIMEOUT, PollPause, Poller, RETRY_DELAY_MAX};
 use crate::inbox::RecordStore;
 use crate::metrics::notes::{ChannelWork, NoteKind};
 use crate::replica::cluster_view::ClusterView;
@@ -67,27 +67,33 @@ struct ProductPolls {
     /// The channel's clock is at most so far behind this node's.
     behind_ms: Millis,
     /// Polls in a row that were given up.
-    failures: u32,
+    given_up: Retries,
     serial: u64,
     /// The last check for drift that a poll has followed.
     reconciled: Millis,
 }
 
 impl ProductPolls {
-    fn new(first_in: Duration) -> Self {
+    /// Schedules the first poll after changes that are known up to `age` ago.
+    fn new(every: Duration, age: Duration) -> Self {
         Self {
             round: None,
             outdated: BTreeMap::new(),
             fetched: (0, BTreeMap::new()),
-            due: Instant::now() + first_in,
+            due: Instant::now() + every.saturating_sub(age),
             search_at: Instant::now(),
             read_until: 0,
             wide_until: 0,
             behind_ms: 0,
-            failures: 0,
+            given_up: Retries::new(every, RETRY_DELAY_MAX),
             serial: 0,
             reconciled: 0,
         }
+    }
+
+    /// Returns true if no poll is in progress, or waits to be repeated.
+    const fn is_idle(&self) -> bool {
+        self.round.is_none() && self.given_up.failures == 0
     }
 
     /// Returns true if a poll that begins at this time is wide. So is the first after the clock was set back.
@@ -163,9 +169,59 @@ fn known_until(catalogue: &ChannelCatalogue) -> Millis {
     catalogue.polled.max(catalogue.read.unwrap_or(0))
 }
 
+struct ProductJob {
+    /// The time between polls; `None` if the job only searches for successors.
+    every: Option<Duration>,
+    /// `None` while this node stands by.
+    polls: Option<ProductPolls>,
+}
+
+impl<A: ClusterView, S: RecordStore> Job<A, S> for ProductJob {
+    fn runs_here(&self, poller: &Poller<A, S>) -> bool {
+        poller.catalogue().read.is_some() && poller.stage() != Stage::Catalogue && poller.is_mine()
+    }
+
+    async fn step(&mut self, poller: &Poller<A, S>) -> Next {
+        let (name, catalogue) = (poller.channel.name.as_str(), poller.catalogue());
+        let polls = self.polls.get_or_insert_with(|| {
+            let age_ms = (poller.clock)().saturating_sub(known_until(&catalogue));
+            ProductPolls::new(self.every.unwrap_or_default(), Duration::from_millis(age_ms))
+        });
+        poller.seek_successors(polls, &catalogue, self.every.is_some()).await;
+        // A check for drift may find edits first. Without a report, several of them look like a restore.
+        let reconciled = poller.reconciled();
+        if std::mem::replace(&mut polls.reconciled, reconciled) < reconciled
+            && polls.is_idle()
+            && poller.cluster.read_state(|state| state.data().edit_mode(name)) == EditMode::Accept
+        {
+            polls.due = Instant::now();
+        }
+        // A shop that reports its changes needs only the wide polls.
+        let rests = poller.channel.poll.products.is_none()
+            && polls.round.is_none()
+            && !polls.is_wide((poller.clock)())
+            && poller.webhooks().has_events;
+        if let Some(every) = self.every
+            && !rests
+            && polls.due <= Instant::now()
+            && poller.has_spare_calls()
+        {
+            poller.poll_products_page(polls, &catalogue, every).await;
+        }
+        Next::After(TICK)
+    }
+
+    async fn stand_by(&mut self, poller: &Poller<A, S>) -> Next {
+        if self.polls.take().is_some() {
+            poller.note(ChannelWork::Products, None);
+        }
+        Next::After(IDLE)
+    }
+}
+
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     pub(super) async fn poll_products(&self) {
-        let (name, poll) = (self.channel.name.as_str(), &self.channel.poll);
+        let poll = &self.channel.poll;
         if poll.every().0 == 0 || poll.catalogue().0 == 0 {
             return;
         }
@@ -174,44 +230,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             poll.products.map_or(default_interval, config::Millis::duration)
         });
         let every = every.filter(|every| !every.is_zero());
-        let mut schedule: Option<ProductPolls> = None;
-        loop {
-            tokio::time::sleep(if schedule.is_some() { TICK } else { IDLE }).await;
-            let catalogue = self.cluster.read_state(|state| state.data().catalogues.of(name));
-            if catalogue.read.is_none() || self.stage() == Stage::Catalogue || !self.is_mine() {
-                if schedule.take().is_some() {
-                    self.metrics.notes.set(name, ChannelWork::Products, None);
-                }
-                continue;
-            }
-            let polls = schedule.get_or_insert_with(|| {
-                let age =
-                    Duration::from_millis((self.clock)().saturating_sub(known_until(&catalogue)));
-                ProductPolls::new(every.unwrap_or_default().saturating_sub(age))
-            });
-            self.seek_successors(polls, &catalogue, every.is_some()).await;
-            // A check for drift may find edits first. Without a report, several of them look like a restore.
-            let reconciled = self.reconciled();
-            if std::mem::replace(&mut polls.reconciled, reconciled) < reconciled
-                && polls.round.is_none()
-                && polls.failures == 0
-                && self.cluster.read_state(|state| state.data().edit_mode(name)) == EditMode::Accept
-            {
-                polls.due = Instant::now();
-            }
-            // A shop that reports its changes needs only the wide polls.
-            let rests = poll.products.is_none()
-                && polls.round.is_none()
-                && !polls.is_wide((self.clock)())
-                && self.webhooks().has_events;
-            if let Some(every) = every
-                && !rests
-                && polls.due <= Instant::now()
-                && self.has_spare_calls()
-            {
-                self.poll_products_page(polls, &catalogue, every).await;
-            }
-        }
+        tokio::time::sleep(IDLE).await;
+        self.schedule(&mut ProductJob { every, polls: None }).await;
     }
 
     /// After a deletion, brings the next poll forward. Without polls, has the catalogue read.
@@ -235,7 +255,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             if self.request_reading().await {
                 polls.search_at = now + SEARCH_REST * rests;
             }
-        } else if polls.round.is_none() && polls.failures == 0 {
+        } else if polls.is_idle() {
             (polls.due, polls.search_at) = (now, now + SEARCH_REST);
         }
     }
@@ -274,7 +294,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         catalogue: &ChannelCatalogue,
         every: Duration,
     ) {
-        let (name, requested_at) = (self.channel.name.as_str(), Instant::now());
+        let requested_at = Instant::now();
         let mut round =
             polls.round.take().unwrap_or_else(|| self.begin_product_poll(polls, catalogue));
         let outcome = self.keep_changed_products(polls, &mut round).await;
@@ -283,8 +303,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let pause = match outcome {
             Ok(Some(wait)) => wait.max(rest).max(polls.round.insert(round).pause()),
             Ok(None) => {
-                polls.failures = 0;
-                self.metrics.notes.set(name, ChannelWork::Products, None);
+                polls.given_up.reset();
+                self.note(ChannelWork::Products, None);
                 every.max(rest)
             }
             Err(reason) => {
@@ -292,25 +312,15 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 if reason.passes() && round.delays < RETRIES_MAX {
                     polls.round.insert(round.put_off(&reason, RETRY_DELAY_MAX)).pause()
                 } else {
-                    polls.failures = polls.failures.saturating_add(1);
-                    self.record_products_error(&reason);
-                    let pause = reason
-                        .pause(Backoff::new(every, RETRY_DELAY_MAX).delay(polls.failures - 1));
+                    let failing =
+                        NoteKind::ProductPollsFailing(reason.suggested_fix(self.channel.kind));
+                    self.note(ChannelWork::Products, Some(failing.with(&reason)));
+                    let pause = reason.pause(polls.given_up.failed());
                     if reason.passes() { pause } else { pause.max(every) }
                 }
             }
         };
         polls.due = Instant::now() + pause;
-    }
-
-    fn record_products_error(&self, reason: &PollPause) {
-        let fix = if let PollPause::Api(error) = reason {
-            fault::suggested_fix(self.channel.kind, error)
-        } else {
-            ""
-        };
-        let note = NoteKind::ProductPollsFailing(fix).with(reason);
-        self.metrics.notes.set(&self.channel.name, ChannelWork::Products, Some(note));
     }
 
     /// Stores the news of the next page. Unless that is the last, returns the pause that the channel asks for.
@@ -321,7 +331,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     ) -> Result<Option<Duration>, PollPause> {
         let name = self.channel.name.as_str();
         let baseline = self.baseline(ProductCall::Changes);
-        let request = self.source.changed_products(round.from, round.page.as_deref());
+        let request = self.source.changed_products(round.from, round.pages.page());
         let mut changes = with_priority(Priority::Spare, request).await?;
         let (next, wait_ms) = (changes.page.next.take(), changes.page.wait_ms);
         // A product that is scheduled for later may have that time, which says nothing of the clock.
@@ -343,13 +353,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             self.record_products(polls, products.into_iter().map(CatalogueFact::Changed).collect())
                 .await?;
         }
-        if let Some(next) = &next {
-            round
-                .pages
-                .count(Some(connectors::key(ids.as_bytes())), next)
-                .map_err(PollPause::Endless)?;
-        }
-        if !round.record_stored(newest, next) {
+        if !round.record_stored(Some(connectors::key(ids.as_bytes())), newest, next)? {
             return Ok(Some(Duration::from_millis(wait_ms)));
         }
         self.end_product_poll(polls, round).await.map(|()| None)

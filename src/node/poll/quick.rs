@@ -347,7 +347,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             outcome.map(|()| true)
         } else {
             let requested_at = Instant::now();
-            let page = self.source.recent_changes(round.from, round.page.as_deref()).await;
+            let page = self.source.recent_changes(round.from, round.pages.page()).await;
             round.took += requested_at.elapsed();
             self.keep_page(&mut round, page).await
         };
@@ -362,7 +362,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 self.failed(reason, "a quick poll broke off");
                 polls.failed(reason);
                 polls.streak.extend(reason, (self.clock)());
-                if round.page.is_some()
+                if !round.pages.is_first()
                     && matches!(reason, PollPause::Api(ApiError::Limited { .. }))
                 {
                     polls.round = Some((round, Instant::now() + polls.after_limit));

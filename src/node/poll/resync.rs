@@ -61,10 +61,7 @@ fn replacement(
 
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     pub(super) fn database(&self) -> ErpDatabase {
-        self.cluster.read_state(|state| {
-            let channel = state.data().channels.get(&self.channel.name);
-            channel.map(|channel| channel.erp.database).unwrap_or_default()
-        })
+        self.read_channel(|channel| channel.erp.database).unwrap_or_default()
     }
 
     /// Checks the marks of an ERP, and reports the outcome. Fails unless its changes may be reported.

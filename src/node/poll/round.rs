@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use runtime::Backoff;
+use state::Key;
 
 use super::erp::StockSweep;
-use super::pages::PagesRead;
+use super::pages::PageWalk;
 use super::writes::WritesRead;
 use super::{PollPause, RETRY_DELAY};
 
@@ -32,12 +33,10 @@ pub(super) struct PollRound {
     pub(super) committed: u64,
     /// The newest change that was read so far, by the channel's clock.
     pub(super) newest: Option<u64>,
-    /// The page to ask for; `None` for the first.
-    pub(super) page: Option<String>,
     /// How often in a row the poll was put off, and the pause after the last time.
     pub(super) delays: u32,
     wait: Duration,
-    pub(super) pages: PagesRead,
+    pub(super) pages: PageWalk,
     pub(super) writes: WritesRead,
     /// How long the channel took for the pages of a quick poll.
     pub(super) took: Duration,
@@ -57,10 +56,9 @@ impl PollRound {
             began: now,
             committed: 0,
             newest: None,
-            page: None,
             delays: 0,
             wait: Duration::ZERO,
-            pages: PagesRead::default(),
+            pages: PageWalk::default(),
             writes: WritesRead::default(),
             took: Duration::ZERO,
             sweep: None,
@@ -75,23 +73,25 @@ impl PollRound {
         self
     }
 
-    /// Records that a page was stored. Returns true if it was the last. The last page stays the next one to ask for, in
-    /// case the end of the poll cannot be recorded.
-    pub(super) fn record_stored(&mut self, newest_ms: Option<u64>, next: Option<String>) -> bool {
+    /// Records that a page was stored: see [`PageWalk::advance`]. Returns true if it was the last.
+    pub(super) fn record_stored(
+        &mut self,
+        content: Option<Key>,
+        newest_ms: Option<u64>,
+        next: Option<String>,
+    ) -> Result<bool, PollPause> {
+        let is_last = self.pages.advance(content, next)?;
         // Placed orders may have changes that are newer than others which are still unread.
         self.newest = self.newest.max(newest_ms.filter(|_| !self.lists_placed));
-        if next.is_none() {
-            return true;
+        if !is_last {
+            (self.delays, self.wait) = (0, Duration::ZERO);
         }
-        self.page = next;
-        (self.delays, self.wait) = (0, Duration::ZERO);
-        false
+        Ok(is_last)
     }
 
     /// Continues with the first page of the placed orders.
     pub(super) fn begin_placed(&mut self) {
-        (self.lists_placed, self.page, self.pages, self.delays) =
-            (true, None, PagesRead::default(), 0);
+        (self.lists_placed, self.pages, self.delays) = (true, PageWalk::default(), 0);
     }
 
     /// Puts the poll off: the channel limits it or does not answer, or its answer cannot be stored. The pause grows

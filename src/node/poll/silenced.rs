@@ -36,6 +36,6 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         if reason.is_some() {
             *due = Instant::now() + EVERY_WHILE_OFF;
         }
-        self.metrics.notes.set(name, ChannelWork::Webhooks, reason);
+        self.note(ChannelWork::Webhooks, reason);
     }
 }

@@ -1,3 +1,4 @@
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use async_trait::async_trait;
@@ -6,9 +7,13 @@ use serde_json::{Value, json};
 use state::command::Command;
 use state::command::origin::Lane;
 use state::sync::checkout::{CheckoutRequest, CheckoutStep, PluginVersion, ShopStatus};
+use tokio::sync::watch;
+use tokio::time::Instant;
 
+use super::fetch::REJECTIONS_MAX;
 use super::*;
 use crate::fakes::{FakeCluster, FakeInbox};
+use crate::metrics::notes::NoteKind;
 use config::{Config, IngestConfig};
 
 const UPDATED: &str = "2026-11-20T15:00:00Z";
@@ -338,7 +343,7 @@ async fn a_long_poll_leaves_time_to_fetch_orders() {
     bench.poller.source = Box::new(Store { pages: 3, on_a_page: 50, ..store() });
     let mut left = None;
     bench.poller.poll(&mut left, NOW).await.unwrap();
-    assert_eq!(left.unwrap().page.as_deref(), Some("1"));
+    assert_eq!(left.unwrap().pages.page(), Some("1"));
     let writes = bench.inbox.inbox.last_written(Lane::Urgent);
     assert!(writes < 5, "{writes} writes for one page");
 }
@@ -364,7 +369,7 @@ async fn a_poll_goes_on_after_what_could_not_be_kept() {
     let open = std::mem::replace(&mut bench.poller.intake, closed_intake(&bench.inbox));
     assert!(bench.poller.poll(&mut left, NOW).await.is_err());
     let round = left.as_ref().unwrap();
-    assert_eq!((round.page.as_deref(), round.pause()), (Some("1"), RETRY_DELAY));
+    assert_eq!((round.pages.page(), round.pause()), (Some("1"), RETRY_DELAY));
     bench.poller.intake = open;
     bench.poller.poll(&mut left, NOW).await.unwrap();
     bench.poller.poll(&mut left, NOW).await.unwrap();
@@ -380,10 +385,10 @@ async fn a_poll_goes_on_after_what_could_not_be_kept() {
 fn a_cursor_is_not_ahead_of_its_poll() {
     let mut round = PollRound::new(10_000, 6_000, 20_000);
     assert_eq!((round.from, round.cursor()), (4_000, None));
-    assert!(!round.record_stored(Some(15_000), Some("2".into())));
-    assert!(round.record_stored(None, None));
+    assert!(!round.record_stored(None, Some(15_000), Some("2".into())).unwrap());
+    assert!(round.record_stored(None, None, None).unwrap());
     assert_eq!(round.cursor(), Some(15_000));
-    round.record_stored(Some(90_000), None);
+    round.record_stored(None, Some(90_000), None).unwrap();
     assert_eq!(round.cursor(), Some(20_000));
     assert_eq!(PollRound::new(100, 600, 20_000).from, 0);
     assert_eq!(PollRound::new(10_000, 0, 20_000).from, 8_000);
@@ -395,21 +400,21 @@ fn a_cursor_is_not_ahead_of_its_poll() {
 fn a_poll_goes_on_where_the_channel_had_enough() {
     let (second, every) = (Duration::from_secs(1), Duration::from_secs(300));
     let mut round = PollRound::new(0, 0, 1);
-    round.record_stored(None, Some("2".into()));
+    round.record_stored(None, None, Some("2".into())).unwrap();
     assert_eq!(round.pause(), Duration::ZERO);
     let mut pauses = Vec::new();
     for _ in 0..10 {
         round = round.put_off(&ApiError::Limited { wait_ms: 3_000 }.into(), every);
         pauses.push(round.pause());
     }
-    assert_eq!(round.page.as_deref(), Some("2"));
+    assert_eq!(round.pages.page(), Some("2"));
     assert_eq!(pauses.first_chunk(), Some(&[3 * second, 4 * second, 8 * second]));
     assert_eq!(pauses.last(), Some(&every));
-    round.record_stored(None, Some("3".into()));
+    round.record_stored(None, None, Some("3".into())).unwrap();
     assert_eq!(round.pause(), Duration::ZERO);
     // The last page is requested again, in case the end of the poll could not be recorded.
-    assert!(round.record_stored(None, None));
-    assert_eq!(round.page.as_deref(), Some("3"));
+    assert!(round.record_stored(None, None, None).unwrap());
+    assert_eq!(round.pages.page(), Some("3"));
 }
 
 /// The image of an Amazon order of two mugs.

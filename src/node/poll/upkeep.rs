@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use connectors::connect::Subscribing;
 use connectors::settings::canonical_url;
-use runtime::Backoff;
 use state::Command;
 use state::channel::connections::{ChannelWatch, ConnectionEvent, SubscriptionCheck};
-use state::channel::webhook_route::RouteEvent;
+use state::channel::webhook_route::{RouteEvent, WebhookMove};
 use state::limits::DAY_MS;
 use tokio::time::Instant;
 
-use super::{CHECK_INTERVAL, IDLE, PROPOSE_TIMEOUT, Poller};
+use super::schedule::{Job, Next, Retries};
+use super::{IDLE, PROPOSE_TIMEOUT, Poller};
 use crate::inbox::RecordStore;
 use crate::replica::cluster_view::ClusterView;
 use config::ChannelConfig;
@@ -56,6 +56,49 @@ fn ending(channel: &ChannelConfig, now: u64) -> Option<String> {
     ))
 }
 
+struct Upkeep {
+    /// False if only the end of a credential is announced.
+    subscribes: bool,
+    every: Duration,
+    due: Instant,
+    retries: Retries,
+    /// The last drift check and the last move of the subscriptions that a check has followed.
+    reconciled: u64,
+    moved: Option<WebhookMove>,
+}
+
+impl<A: ClusterView, S: RecordStore> Job<A, S> for Upkeep {
+    async fn step(&mut self, poller: &Poller<A, S>) -> Next {
+        let next = Next::OnChange(IDLE.min(self.every));
+        let Some(watch) = poller.current_watch().await else { return next };
+        poller.announce_end(&watch).await;
+        let is_requested =
+            std::mem::replace(&mut self.reconciled, poller.reconciled()) < self.reconciled;
+        // Another node may have moved them away and back.
+        let is_unchecked = self.retries.failures == 0
+            && poller.channel.webhook_url.is_some()
+            && !watch.route.left.is_empty();
+        if self.moved != watch.route.moved || is_unchecked {
+            (self.moved, self.due) = (watch.route.moved.clone(), Instant::now());
+            self.retries.reset();
+        }
+        if self.subscribes && (self.due <= Instant::now() || is_requested) {
+            let pause = if poller.follow_route(watch, self.retries.failures).await {
+                self.retries.reset();
+                self.every
+            } else {
+                self.retries.failed()
+            };
+            self.due = Instant::now() + pause;
+        }
+        next
+    }
+
+    async fn stand_by(&mut self, _: &Poller<A, S>) -> Next {
+        Next::OnChange(IDLE.min(self.every))
+    }
+}
+
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     pub(super) async fn keep_up(&self) {
         let channel = &self.channel;
@@ -65,37 +108,16 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             return;
         }
         let every = Some(channel.poll.every().duration()).filter(|every| !every.is_zero());
-        let (every, mut changed) =
-            (every.unwrap_or(EVERY).clamp(PAUSE, EVERY), self.cluster.watch());
-        let (mut due, mut failures, mut reconciled) = (Instant::now(), 0, self.reconciled());
-        let mut moved = None;
-        loop {
-            changed.borrow_and_update();
-            if self.is_mine()
-                && let Some(watch) = self.current_watch().await
-            {
-                self.announce_end(&watch).await;
-                let is_requested =
-                    std::mem::replace(&mut reconciled, self.reconciled()) < reconciled;
-                // Another node may have moved them away and back.
-                let is_unchecked =
-                    failures == 0 && channel.webhook_url.is_some() && !watch.route.left.is_empty();
-                if moved != watch.route.moved || is_unchecked {
-                    (moved, due, failures) = (watch.route.moved.clone(), Instant::now(), 0);
-                }
-                if subscribes && (due <= Instant::now() || is_requested) {
-                    failures =
-                        if self.follow_route(watch, failures).await { 0 } else { failures + 1 };
-                    let pause = failures
-                        .checked_sub(1)
-                        .map_or(every, |retries| Backoff::new(PAUSE, every).delay(retries));
-                    due = Instant::now() + pause;
-                }
-            }
-            tokio::time::sleep(CHECK_INTERVAL).await;
-            // Both a change and the timeout lead to another look.
-            let _ = tokio::time::timeout(IDLE.min(every), changed.changed()).await;
-        }
+        let every = every.unwrap_or(EVERY).clamp(PAUSE, EVERY);
+        let mut upkeep = Upkeep {
+            subscribes,
+            every,
+            due: Instant::now(),
+            retries: Retries::new(PAUSE, every),
+            reconciled: self.reconciled(),
+            moved: None,
+        };
+        self.schedule(&mut upkeep).await;
     }
 
     async fn announce_end(&self, watch: &ChannelWatch) {

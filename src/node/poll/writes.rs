@@ -7,7 +7,7 @@ use connectors::api::ApiError;
 use state::Millis;
 use state::limits::MINUTE_MS;
 
-use super::pages::{self, PagesRead};
+use super::pages::{self, PageWalk};
 use super::round::PollRound;
 use super::{PollPause, Poller};
 use crate::inbox::RecordStore;
@@ -21,8 +21,7 @@ const OVERLAP_MS: Millis = MINUTE_MS;
 pub(super) struct WritesRead {
     /// The time until which the log was read or skipped, or 0.
     pub(super) until: Millis,
-    page: Option<String>,
-    pages: PagesRead,
+    pages: PageWalk,
     /// True if the request for this page has failed once.
     has_failed: bool,
 }
@@ -50,17 +49,16 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let read = &mut round.writes;
         let since = earliest.max(round.from).max(read.until.saturating_sub(OVERLAP_MS));
         loop {
-            let page = self.source.stock_writes(since, read.page.as_deref()).await?;
+            let page = self.source.stock_writes(since, read.pages.page()).await?;
             let content = pages::content(&page);
             for record in page.records {
                 self.keep_record(record).await?;
             }
-            let Some(next) = page.next else {
+            if read.pages.advance(content, page.next)? {
                 read.until = page.newest_ms.map_or(read.until, |now| now.min(round.began));
                 return Ok(());
-            };
-            read.pages.count(content, &next).map_err(PollPause::Endless)?;
-            (read.page, read.has_failed) = (Some(next), false);
+            }
+            read.has_failed = false;
             tokio::time::sleep(read.pages.pause()).await;
         }
     }

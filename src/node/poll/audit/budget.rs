@@ -192,9 +192,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         let next = *self.budget.next.lock();
         sleep_until(next).await;
         let latest = Instant::now() + GIVES_WAY;
-        while self.read_state(|state| state.urgent().count(self.name) > 0)
-            && Instant::now() < latest
-        {
+        while self.poller.has_waiting_sales() && Instant::now() < latest {
             sleep(CHECK_INTERVAL).await;
         }
     }

@@ -8,12 +8,13 @@ use connectors::erp::Erp;
 use state::audit::{AuditEvent, MasterReading};
 use state::limits::MINUTE_MS;
 use state::{Command, Millis, State};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 use super::RETRY_MS;
 use crate::inbox::RecordStore;
 use crate::metrics::notes::ChannelWork;
-use crate::poll::{CHECK_INTERVAL, IDLE, PROPOSE_TIMEOUT, PollPause, Poller};
+use crate::poll::schedule::{Job, Next};
+use crate::poll::{IDLE, PROPOSE_TIMEOUT, PollPause, Poller};
 use crate::replica::cluster_view::ClusterView;
 
 /// The longest wait for the readings. An audit without progress is overdue a minute later.
@@ -26,6 +27,31 @@ pub fn awaits_masters(state: &State, now: Millis) -> bool {
     audits.ledger.is_requested()
         && now < audits.requested_at + WAIT_MS_MAX
         && !state.unread_masters().is_empty()
+}
+
+struct ErpReadings<'a> {
+    erp: &'a dyn Erp,
+    /// When a reading that has failed is repeated.
+    retry_at: Instant,
+}
+
+impl<A: ClusterView, S: RecordStore> Job<A, S> for ErpReadings<'_> {
+    async fn step(&mut self, poller: &Poller<A, S>) -> Next {
+        let (requested_at, last) = (poller.reading_requested_at(), poller.last_reading());
+        let is_retry = requested_at > 0 && last.error.is_some() && self.retry_at <= Instant::now();
+        if last.requested_at < requested_at || is_retry {
+            let read = Box::pin(poller.read_all_stock(self.erp)).await;
+            let is_held =
+                poller.metrics.notes.of(&poller.channel.name).contains_key(&ChannelWork::Stock);
+            let error = match read {
+                Ok(()) => is_held.then(|| "some of its stock has vanished".to_owned()),
+                Err(reason) => Some(reason.to_string()),
+            };
+            poller.report_reading(requested_at, error).await;
+            self.retry_at = Instant::now() + Duration::from_millis(RETRY_MS);
+        }
+        Next::OnChange(IDLE)
+    }
 }
 
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
@@ -68,26 +94,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     /// Reads an ERP after each request, and again after a failure, while this node is its home.
     pub(super) async fn read_erp_on_request(&self) {
         let Some(erp) = self.source.erp() else { return };
-        let (mut changed, mut retry_at) = (self.cluster.watch(), Instant::now());
-        loop {
-            changed.borrow_and_update();
-            let (requested_at, last) = (self.reading_requested_at(), self.last_reading());
-            let is_retry = requested_at > 0 && last.error.is_some() && retry_at <= Instant::now();
-            if (last.requested_at < requested_at || is_retry) && self.is_mine() {
-                let read = Box::pin(self.read_all_stock(erp)).await;
-                let is_held =
-                    self.metrics.notes.of(&self.channel.name).contains_key(&ChannelWork::Stock);
-                let error = match read {
-                    Ok(()) => is_held.then(|| "some of its stock has vanished".to_owned()),
-                    Err(reason) => Some(reason.to_string()),
-                };
-                self.report_reading(requested_at, error).await;
-                retry_at = Instant::now() + Duration::from_millis(RETRY_MS);
-            }
-            sleep(CHECK_INTERVAL).await;
-            // Both a change and the timeout lead to another look.
-            let _ = timeout(IDLE, changed.changed()).await;
-        }
+        self.schedule(&mut ErpReadings { erp, retry_at: Instant::now() }).await;
     }
 
     /// Makes a full poll that shares no memory with the regular ones.

@@ -37,7 +37,8 @@ use state::limits::MINUTE_MS;
 use state::{Command, Millis};
 use tokio::time::{Instant, sleep};
 
-use super::{CHECK_INTERVAL, IDLE, PROPOSE_TIMEOUT, Poller};
+use super::schedule::{Job, Next};
+use super::{IDLE, PROPOSE_TIMEOUT, Poller};
 use crate::inbox::RecordStore;
 use crate::replica::cluster_view::ClusterView;
 use budget::CallBudget;
@@ -89,13 +90,76 @@ struct Auditor<'a, A, S> {
     progress: Mutex<AuditProgress>,
 }
 
+/// Decides when an audit runs, and follows its findings up in between.
+struct AuditSchedule<'a, A, S> {
+    auditor: Auditor<'a, A, S>,
+    /// [`SETTLE`], or `poll.audit` if that is shorter.
+    settle: Duration,
+    /// No scheduled audit begins before this time.
+    rests_until: Instant,
+    is_live: bool,
+    /// True if the last audit was incomplete.
+    has_failed: bool,
+    follow_up: FollowUp,
+}
+
+impl<A: ClusterView, S: RecordStore> Job<A, S> for AuditSchedule<'_, A, S> {
+    fn observe(&mut self, poller: &Poller<A, S>) {
+        let was_live = std::mem::replace(&mut self.is_live, self.auditor.is_live());
+        if was_live != self.is_live || poller.stage() != Stage::Done {
+            self.rests_until = Instant::now() + self.settle;
+        }
+    }
+
+    async fn step(&mut self, poller: &Poller<A, S>) -> Next {
+        let (auditor, every) = (&self.auditor, poller.channel.poll.audit().0);
+        let audit = auditor.committed();
+        let lacks_quantities =
+            audit.report.as_ref().is_some_and(|report| report.compared.is_none());
+        let is_due = due_at(&audit, every).is_none_or(|at| at <= auditor.now())
+            || audit.progress.is_some()
+            || self.is_live && lacks_quantities && poller.reader.is_some();
+        let occasion = if audit.is_requested() {
+            Some(Occasion::Request)
+        } else {
+            (every > 0 && is_due && self.rests_until <= Instant::now())
+                .then_some(Occasion::Schedule)
+        };
+        let work = async {
+            let Some(occasion) = occasion else {
+                return Box::pin(auditor.follow_up(&mut self.follow_up)).await;
+            };
+            // One failed attempt is no reason to alarm anybody.
+            let may_retry = occasion == Occasion::Schedule && !self.has_failed;
+            let run = Box::pin(auditor.run(occasion, &audit, may_retry));
+            self.has_failed = !with_priority(occasion.priority(), run).await;
+            (self.rests_until, self.follow_up) = (Instant::now() + self.settle, FollowUp::new());
+        };
+        tokio::select! {
+            biased;
+            () = work => {}
+            () = auditor.interrupted(occasion) => {}
+        }
+        Next::OnChange(IDLE)
+    }
+}
+
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     /// Runs the audits that are requested or due, while this node is the channel's home.
     pub(super) async fn audit(&self, lists: &ListRequests) {
         let (budget, progress) = (Arc::new(CallBudget::new()), Mutex::default());
         let auditor = Auditor { poller: self, name: &self.channel.name, lists, budget, progress };
+        let settle = SETTLE.min(self.channel.poll.audit().duration());
+        let mut audits = AuditSchedule {
+            auditor,
+            settle,
+            rests_until: Instant::now() + settle,
+            is_live: false,
+            has_failed: false,
+            follow_up: FollowUp::new(),
+        };
         let readings = Box::pin(outside_budget(self.read_erp_on_request()));
-        futures::future::join(Box::pin(auditor.work()), readings).await;
+        futures::future::join(Box::pin(self.schedule(&mut audits)), readings).await;
     }
 
     /// An error of the channel, as it may be committed.
@@ -105,54 +169,6 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
 }
 
 impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
-    async fn work(&self) {
-        let every = self.poller.channel.poll.audit();
-        let settle = SETTLE.min(every.duration());
-        let (mut changed, mut follow_up) = (self.poller.cluster.watch(), FollowUp::new());
-        let (mut rests_until, mut was_live) = (Instant::now() + settle, false);
-        let mut has_failed = false;
-        loop {
-            changed.borrow_and_update();
-            let (audit, is_live) = (self.committed(), self.is_live());
-            if std::mem::replace(&mut was_live, is_live) != is_live
-                || self.poller.stage() != Stage::Done
-            {
-                rests_until = Instant::now() + settle;
-            }
-            let lacks_quantities =
-                audit.report.as_ref().is_some_and(|report| report.compared.is_none());
-            let is_due = due_at(&audit, every.0).is_none_or(|at| at <= self.now())
-                || audit.progress.is_some()
-                || is_live && lacks_quantities && self.poller.reader.is_some();
-            let occasion = if audit.is_requested() {
-                Some(Occasion::Request)
-            } else {
-                (every.0 > 0 && is_due && rests_until <= Instant::now())
-                    .then_some(Occasion::Schedule)
-            };
-            if self.poller.is_mine() {
-                let work = async {
-                    let Some(occasion) = occasion else {
-                        return Box::pin(self.follow_up(&mut follow_up)).await;
-                    };
-                    // One failed attempt is no reason to alarm anybody.
-                    let may_retry = occasion == Occasion::Schedule && !has_failed;
-                    let run = Box::pin(self.run(occasion, &audit, may_retry));
-                    has_failed = !with_priority(occasion.priority(), run).await;
-                    (rests_until, follow_up) = (Instant::now() + settle, FollowUp::new());
-                };
-                tokio::select! {
-                    biased;
-                    () = work => {}
-                    () = self.interrupted(occasion) => {}
-                }
-            }
-            sleep(CHECK_INTERVAL).await;
-            // Both a change and the timeout lead to another look.
-            let _ = tokio::time::timeout(IDLE, changed.changed()).await;
-        }
-    }
-
     /// Returns once another node must audit, or a request displaces work for which nobody waits.
     async fn interrupted(&self, occasion: Option<Occasion>) {
         let is_requested = occasion == Some(Occasion::Request);
@@ -208,13 +224,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
 
     /// Returns true if the channel gets quantities, unless it is paused.
     fn is_live(&self) -> bool {
-        self.read_state(|state| {
-            state
-                .data()
-                .channels
-                .get(self.name)
-                .is_some_and(|channel| channel.definition.receives_pushes())
-        })
+        self.poller.read_channel(|channel| channel.definition.receives_pushes()) == Some(true)
     }
 
     fn now(&self) -> Millis {

@@ -20,7 +20,7 @@ use super::{Auditor, Occasion, count};
 use crate::inbox::RecordStore;
 use crate::inbox::delivery::{WebhookAction, deliver};
 use crate::poll::CHECK_INTERVAL;
-use crate::poll::pages::{PagesRead, content};
+use crate::poll::pages::{PageWalk, content};
 use crate::replica::cluster_view::ClusterView;
 
 /// An audit compares all orders since the last one. It reaches further back, for about this many orders and at most this long,
@@ -121,21 +121,21 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         seen: &mut BTreeSet<Id>,
     ) -> Result<(), AuditGap> {
         let (channel, source) = (&self.poller.channel, &self.poller.source);
-        let (mut pages, mut next) = (PagesRead::default(), None::<String>);
+        let mut pages = PageWalk::default();
         loop {
             self.afford(run.occasion).await?;
             // The changes of an ERP include all its stock, which its polls compare.
             let request = || {
                 if channel.kind.is_master() {
-                    source.recent_changes(since, next.as_deref())
+                    source.recent_changes(since, pages.page())
                 } else {
-                    source.changes(since, next.as_deref())
+                    source.changes(since, pages.page())
                 }
             };
-            let page = if next.is_some() {
-                self.call_for_next_page(request).await
-            } else {
+            let page = if pages.is_first() {
                 self.call(request).await
+            } else {
+                self.call_for_next_page(request).await
             };
             let page = page.map_err(|error| self.gap(&error))?;
             let content = content(&page);
@@ -153,12 +153,12 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
                 );
                 seen.insert(id);
             }
-            let Some(name) = page.next else { return Ok(()) };
-            if differing.len() > FINDINGS_MAX {
+            if page.next.is_some() && differing.len() > FINDINGS_MAX {
                 return Err(AuditGap::TooManyFindings(count(differing.len() - FINDINGS_MAX)));
             }
-            pages.count(content, &name).map_err(|reason| self.gap(&reason))?;
-            next = Some(name);
+            if pages.advance(content, page.next).map_err(|reason| self.gap(&reason))? {
+                return Ok(());
+            }
         }
     }
 

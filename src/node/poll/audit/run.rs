@@ -105,9 +105,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         if let Err(gap) = Box::pin(self.compare_orders(run)).await {
             run.record_gap(gap);
         }
-        let pushes = self.read_state(|state| {
-            state.data().channels.get(self.name).is_some_and(|channel| channel.definition.pushes)
-        });
+        let pushes = self.poller.read_channel(|channel| channel.definition.pushes) == Some(true);
         let is_requested = self.is_live() || pushes && run.occasion == Occasion::Request;
         if is_requested && self.poller.reader.is_some() {
             self.await_masters().await;

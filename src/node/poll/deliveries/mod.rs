@@ -22,6 +22,7 @@ use state::{Data, State};
 use tokio::time::Instant;
 
 use super::resync::ResyncWalk;
+use super::schedule::{Job, Next};
 use super::{CHECK_INTERVAL, IDLE, PollPause, Poller, RETRY_DELAY};
 use crate::inbox::RecordStore;
 use crate::metrics::notes::{ChannelWork, NoteKind};
@@ -175,12 +176,47 @@ impl Progress {
     }
 }
 
+struct Deliveries<'a> {
+    erp: &'a dyn Erp,
+    progress: Progress,
+    lateness: Lateness,
+}
+
+impl<A: ClusterView, S: RecordStore> Job<A, S> for Deliveries<'_> {
+    /// The step asks by itself, because a node that stands by must also end its backlog and its notes.
+    fn runs_here(&self, _: &Poller<A, S>) -> bool {
+        true
+    }
+
+    async fn step(&mut self, poller: &Poller<A, S>) -> Next {
+        let outcome = match poller.work(self.erp, &mut self.progress).await {
+            Err(PollPause::Restored) => Ok(false),
+            outcome => outcome,
+        };
+        let (backlog, was_late) = (&self.progress.backlog, self.lateness.is_late);
+        let error = outcome.as_ref().err().map(ToString::to_string);
+        let late = self.lateness.update(backlog, error, Instant::now());
+        if was_late || late.is_some() {
+            let note = late.map(|reason| NoteKind::DeliveriesLate.with(reason));
+            poller.note(ChannelWork::Deliveries, note);
+        }
+        match outcome {
+            Ok(true) => return Next::Now,
+            Ok(false) => {}
+            Err(reason) => {
+                poller.failed(&reason, "a delivery is tried again later");
+                tokio::time::sleep(reason.pause(RETRY_DELAY)).await;
+            }
+        }
+        Next::OnChange(if backlog.count() == 0 { IDLE } else { CHECK_INTERVAL })
+    }
+}
+
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     /// Works on the deliveries and on a resync while this node polls the channel, if that is an ERP.
     pub(super) async fn deliver(&self) {
         let Some(erp) = self.source.erp() else { return };
-        let mut changed = self.cluster.watch();
-        let mut progress = Progress {
+        let progress = Progress {
             backlog: Backlog::new(),
             walk_at: Instant::now(),
             open_after: None,
@@ -189,33 +225,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             waiting: BTreeMap::new(),
             resync: ResyncWalk::default(),
         };
-        let mut lateness = Lateness::default();
-        loop {
-            changed.borrow_and_update();
-            let outcome = match self.work(erp, &mut progress).await {
-                Err(PollPause::Restored) => Ok(false),
-                outcome => outcome,
-            };
-            let (was_late, error) =
-                (lateness.is_late, outcome.as_ref().err().map(ToString::to_string));
-            let late = lateness.update(&progress.backlog, error, Instant::now());
-            if was_late || late.is_some() {
-                let note = late.map(|reason| NoteKind::DeliveriesLate.with(reason));
-                self.metrics.notes.set(&self.channel.name, ChannelWork::Deliveries, note);
-            }
-            match outcome {
-                Ok(true) => continue,
-                Ok(false) => {}
-                Err(reason) => {
-                    self.failed(&reason, "a delivery is tried again later");
-                    tokio::time::sleep(reason.pause(RETRY_DELAY)).await;
-                }
-            }
-            tokio::time::sleep(CHECK_INTERVAL).await;
-            let wait = if progress.backlog.count() == 0 { IDLE } else { CHECK_INTERVAL };
-            // Both a change and the timeout lead to another look.
-            let _ = tokio::time::timeout(wait, changed.changed()).await;
-        }
+        self.schedule(&mut Deliveries { erp, progress, lateness: Lateness::default() }).await;
     }
 
     /// Does some of the work. Returns true if more may be due at once.
@@ -272,17 +282,12 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
 
     /// Tells the state what the config says. Returns true if this node makes deliveries now.
     async fn delivers(&self) -> Result<bool, PollPause> {
-        let (name, is_requested) = (&self.channel.name, self.channel.meaning.erp.delivers);
-        let flags = self.cluster.read_state(|state| {
-            let channel = state.data().channels.get(name)?;
-            Some((
-                channel.erp.delivers,
-                channel.definition.receives_pushes(),
-                channel.definition.shadow,
-            ))
+        let is_requested = self.channel.meaning.erp.delivers;
+        let flags = self.read_channel(|channel| {
+            (channel.erp.delivers, channel.definition.receives_pushes(), channel.definition.shadow)
         });
         let Some((delivers, receives_pushes, is_shadow)) = flags.filter(|_| self.is_mine()) else {
-            self.metrics.notes.set(name, ChannelWork::Deliveries, None);
+            self.note(ChannelWork::Deliveries, None);
             return Ok(false);
         };
         let hindrance = match (receives_pushes, is_shadow) {
@@ -296,7 +301,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         }
         let hindrance = if is_requested { hindrance } else { None };
         if hindrance.is_some() || !delivers {
-            self.metrics.notes.set(name, ChannelWork::Deliveries, hindrance.map(Into::into));
+            self.note(ChannelWork::Deliveries, hindrance.map(Into::into));
         }
         Ok(delivers && is_requested && hindrance.is_none())
     }

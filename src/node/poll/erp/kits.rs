@@ -51,13 +51,13 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let name = self.channel.name.as_str();
         if let Ok(is_hidden) = erp.hides_till_sales().await {
             let note = is_hidden.then(|| NoteKind::TillsUnreadable.into());
-            self.metrics.notes.set(name, ChannelWork::Tills, note);
+            self.note(ChannelWork::Tills, note);
         }
         let kits = match erp.kits().await {
             Ok(kits) => kits,
             Err(error) => {
                 let reason = NoteKind::KitsUnreadable.with(error);
-                return self.metrics.notes.set(name, ChannelWork::Kits, Some(reason));
+                return self.note(ChannelWork::Kits, Some(reason));
             }
         };
         let mut errors = Vec::new();
@@ -73,7 +73,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let count = errors.len();
         errors.truncate(NAMED_MAX);
         let note = NoteKind::KitsDiffer(count).with(errors.join("; "));
-        self.metrics.notes.set(name, ChannelWork::Kits, (count > 0).then_some(note));
+        self.note(ChannelWork::Kits, (count > 0).then_some(note));
     }
 
     async fn compose(&self, sku: &str, parts: Parts) -> Result<(), String> {

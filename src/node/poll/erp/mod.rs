@@ -255,20 +255,20 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         polls: &mut ErpPolls,
         round: &mut PollRound,
     ) -> Result<bool, PollPause> {
-        if round.page.is_none() {
+        if round.pages.is_first() {
             polls.moves.widen();
             if polls.needs_full_poll() && polls.codes != CodeListing::Skipped {
                 self.probe_sides(erp, polls).await?;
             }
         }
-        if round.page.is_none() || round.delays > 0 || round.sweep.is_some() {
+        if round.pages.is_first() || round.delays > 0 || round.sweep.is_some() {
             self.follow_moves(erp, polls, false).await?;
             if polls.basis.is_master {
                 Box::pin(self.follow_stock(erp, polls, round.committed)).await?;
             }
         }
         let Some(sweep) = round.sweep else {
-            let page = self.source.changes(round.from, round.page.as_deref()).await;
+            let page = self.source.changes(round.from, round.pages.page()).await;
             if self.keep_page(round, page).await? {
                 (round.sweep, round.delays) = (Some(self.begin_sweep(polls)), 0);
             }
@@ -304,10 +304,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
 
     /// Returns true if a person has asked to take the ERP's quantities.
     fn is_counting(&self) -> bool {
-        self.cluster.read_state(|state| {
-            let channel = state.data().channels.get(&self.channel.name);
-            channel.is_some_and(|channel| channel.erp.opening.is_some())
-        })
+        self.read_channel(|channel| channel.erp.opening.is_some()) == Some(true)
     }
 
     /// Finds the products whose levels have left their master's last reading.
@@ -501,7 +498,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
 
     pub(super) fn note_vanished(&self, products: usize) {
         let note = (products > 0).then(|| NoteKind::StockVanished(products).into());
-        self.metrics.notes.set(&self.channel.name, ChannelWork::Stock, note);
+        self.note(ChannelWork::Stock, note);
     }
 }
 

@@ -213,7 +213,7 @@ fn stand_in<'a>(seen: &Observation<'a>, configured: &str) -> Result<&'a String, 
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     pub(super) async fn fail_over(&self) {
         let (channel, name) = (&self.channel, self.channel.name.as_str());
-        let (delays, notes) = (&self.metrics.webhook_delays, &self.metrics.notes);
+        let delays = &self.metrics.webhook_delays;
         let (mut failover, mut path) = (Failover::default(), WebhookPath::Open);
         // Sales from before this time had a reason to lack their webhooks, which is over.
         let mut open_since = (self.clock)();
@@ -227,8 +227,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             failover.changed = failover.changed.max(restored);
             let Some(watch) = self.own_watch() else {
                 open_since = now;
-                notes.set(name, ChannelWork::Arrival, None);
-                notes.set(name, ChannelWork::Failover, None);
+                self.note(ChannelWork::Arrival, None);
+                self.note(ChannelWork::Failover, None);
                 continue;
             };
             let last_seen_at = delays.last_received_ms(name).unwrap_or(0);
@@ -251,10 +251,10 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             let url = watch.route.current(configured);
             let stuck = decision.stuck.map(|cause| NoteKind::WebhooksStuck(cause).with(url));
             let trouble = stuck.or_else(|| self.silence(&seen, path, open_since));
-            notes.set(name, ChannelWork::Arrival, trouble.filter(|_| self.is_mine()));
+            self.note(ChannelWork::Arrival, trouble.filter(|_| self.is_mine()));
             let has_moved = url != configured && path != WebhookPath::Broken;
             let moved = has_moved.then(|| NoteKind::WebhooksMoved.with(url));
-            notes.set(name, ChannelWork::Failover, moved);
+            self.note(ChannelWork::Failover, moved);
             if let Some(to) = decision.move_to
                 && self.is_mine()
                 && self.current_watch().await.as_ref() == Some(&watch)

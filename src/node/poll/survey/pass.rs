@@ -119,7 +119,7 @@ impl<'a, A: ClusterView, S: RecordStore> SurveyPass<'a, A, S> {
         rest.sort_by(|a, b| (&a.location, &a.settings).cmp(&(&b.location, &b.settings)));
         let (poller, mut failures) = (self.poller, 0);
         while failures < FAILURES_MAX && !rest.is_empty() && poller.may_survey(self.survey) {
-            if poller.cluster.read_state(|state| state.urgent().count(&poller.channel.name) > 0) {
+            if poller.has_waiting_sales() {
                 sleep(GIVES_WAY).await;
             }
             let batch = take_batch(&mut rest, self.reader.calls().reads_max.max(1));

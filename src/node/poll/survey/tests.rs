@@ -45,7 +45,7 @@ async fn surveyed(kind: &str, listings: usize, units: i64) -> (FakeCluster, Fake
                 poller.cluster.commit(&inbox, Lane::Normal);
             }
         };
-        tokio::join!(poller.survey(), Box::pin(poller.request_poll()), commit);
+        tokio::join!(poller.survey(), Box::pin(poller.poll_orders()), commit);
     });
     sleep(Duration::from_secs(120)).await;
     (node, shop)
