@@ -3,15 +3,16 @@
 //! Every encoded value begins with its format. This release writes [`FORMAT`], and reads all earlier ones; [`formats`]
 //! says how the fields that they lack are marked. An unknown format is refused, never guessed at.
 
-use std::io::{Read, Write};
-use std::marker::PhantomData;
+use std::borrow::Cow;
+use std::io::{self, Read, Write};
 
-use bincode::config::{Configuration, Limit, standard};
-use bincode::de::read::Reader;
+use bincode::config::{Configuration, Limit, LittleEndian, Varint, standard};
+use bincode::de::read::{BorrowReader, Reader};
+use bincode::de::{BorrowDecode, Decode, Decoder as _, DecoderImpl};
 use bincode::enc::write::SizeWriter;
-use bincode::error::{DecodeError, EncodeError};
-use bincode::serde::{self as binary, OwnedSerdeDecoder};
-use serde::de::DeserializeOwned;
+use bincode::error::{AllowedEnumVariants, DecodeError, EncodeError};
+use bincode::serde::{self as binary, DecodeError as Unsupported};
+use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Serialize};
 
 // The paths are given because the fuzz targets and a benchmark include this file from other folders.
@@ -21,7 +22,7 @@ mod pieces;
 mod reader;
 
 pub use pieces::{decode_chunks, encode_chunks};
-use reader::{BoundedStream, Reading, Source};
+use reader::ValueReader;
 
 /// The first byte of each value that this release writes.
 pub const FORMAT: u8 = formats::CURRENT;
@@ -65,7 +66,7 @@ pub enum CodecError {
     Unencodable(#[source] EncodeError),
     /// Reading or writing the stream failed.
     #[error("the stream failed: {0}")]
-    Io(#[from] std::io::Error),
+    Io(#[from] io::Error),
 }
 
 /// Encodes a value, format byte first.
@@ -142,10 +143,12 @@ pub fn decode_next<'a, T: Deserialize<'a>>(
     bytes: &mut &'a [u8],
 ) -> Result<T, CodecError> {
     check_format(format)?;
-    let seed = Reading { inner: PhantomData, source: &Source { format, stream: None } };
-    let (value, used) =
-        binary::seed_decode_from_slice(seed, bytes, bounded()).map_err(CodecError::Malformed)?;
-    *bytes = bytes.get(used..).unwrap_or_default();
+    let decoder = DecoderImpl::new(Slice(bytes), standard().with_limit(), ());
+    let mut reader = ValueReader { format, input: Input::Slice(decoder) };
+    let value = T::deserialize(&mut reader).map_err(CodecError::Malformed)?;
+    if let Input::Slice(decoder) = &mut reader.input {
+        *bytes = decoder.reader().0;
+    }
     Ok(value)
 }
 
@@ -177,7 +180,7 @@ impl<'a> Sink<'a> {
         }
     }
 
-    fn pass_on(&mut self) -> std::io::Result<()> {
+    fn pass_on(&mut self) -> io::Result<()> {
         let Some(stream) = &mut self.stream else { return Ok(()) };
         stream.write_all(&self.bytes).map(|()| self.bytes.clear())
     }
@@ -209,20 +212,136 @@ pub fn decode_from<T: DeserializeOwned>(from: &mut dyn Read) -> Result<T, CodecE
     from.read_exact(&mut format)?;
     let [format] = format;
     check_format(format)?;
-    let stream = BoundedStream::new(from);
-    let mut decoder = OwnedSerdeDecoder::from_reader(&stream, standard());
-    let source = Source { format, stream: Some(&stream) };
-    match T::deserialize(Reading { inner: decoder.as_deserializer(), source: &source }) {
+    let input = Input::Stream(Stream(from));
+    match T::deserialize(&mut ValueReader { format, input }) {
         Ok(value) => Ok(value),
         Err(DecodeError::Io { inner, .. }) => Err(CodecError::Io(inner)),
         Err(error) => Err(CodecError::Malformed(error)),
     }
 }
 
-impl Reader for &BoundedStream<'_> {
+/// The bytes of a value, of which bincode decodes the smallest parts.
+enum Input<'de, 'r> {
+    /// Its decoder counts the claims against [`LIMIT`].
+    Slice(DecoderImpl<Slice<'de>, Configuration<LittleEndian, Varint, Limit<LIMIT>>, ()>),
+    Stream(Stream<'r>),
+}
+
+impl<'de> Input<'de, '_> {
+    /// Reads a number, a flag or a character.
+    #[inline]
+    fn scalar<T: Decode<()>>(&mut self) -> Result<T, DecodeError> {
+        match self {
+            Self::Slice(decoder) => T::decode(decoder),
+            Self::Stream(stream) => stream.scalar(),
+        }
+    }
+
+    /// Reads the first byte of an `Option`. Returns true for `Some`.
+    #[inline]
+    fn option_tag(&mut self) -> Result<bool, DecodeError> {
+        match self.scalar::<u8>()? {
+            0 => Ok(false),
+            1 => Ok(true),
+            found => Err(DecodeError::UnexpectedVariant {
+                type_name: "Option<T>",
+                allowed: &AllowedEnumVariants::Range { min: 0, max: 1 },
+                found: found.into(),
+            }),
+        }
+    }
+
+    #[inline]
+    fn bytes(&mut self) -> Result<Cow<'de, [u8]>, DecodeError> {
+        match self {
+            Self::Slice(decoder) => BorrowDecode::borrow_decode(decoder).map(Cow::Borrowed),
+            Self::Stream(stream) => stream.bytes().map(Cow::Owned),
+        }
+    }
+
+    #[inline]
+    fn text(&mut self) -> Result<Cow<'de, str>, DecodeError> {
+        match self {
+            Self::Slice(decoder) => BorrowDecode::borrow_decode(decoder).map(Cow::Borrowed),
+            Self::Stream(stream) => stream.text().map(Cow::Owned),
+        }
+    }
+}
+
+/// The unread bytes of a slice. bincode's own reader does not give them back.
+struct Slice<'de>(&'de [u8]);
+
+impl Reader for Slice<'_> {
+    #[inline]
+    fn read(&mut self, bytes: &mut [u8]) -> Result<(), DecodeError> {
+        bytes.copy_from_slice(self.take_bytes(bytes.len())?);
+        Ok(())
+    }
+
+    #[inline]
+    fn peek_read(&mut self, length: usize) -> Option<&[u8]> {
+        self.0.get(..length)
+    }
+
+    #[inline]
+    fn consume(&mut self, length: usize) {
+        self.0 = self.0.get(length..).unwrap_or_default();
+    }
+}
+
+impl<'de> BorrowReader<'de> for Slice<'de> {
+    #[inline]
+    fn take_bytes(&mut self, length: usize) -> Result<&'de [u8], DecodeError> {
+        let Some((taken, rest)) = self.0.split_at_checked(length) else {
+            return Err(DecodeError::UnexpectedEnd { additional: length - self.0.len() });
+        };
+        self.0 = rest;
+        Ok(taken)
+    }
+}
+
+/// A stream whose lengths are not trusted.
+struct Stream<'r>(&'r mut dyn Read);
+
+impl Stream<'_> {
+    /// Up to this many bytes are allocated before they have arrived.
+    const BELIEVED_MAX: u64 = 64 * 1024;
+
+    // Inlined, it would enlarge the code for each field of a slice.
+    #[inline(never)]
+    fn scalar<T: Decode<()>>(&mut self) -> Result<T, DecodeError> {
+        bincode::decode_from_reader(self, standard())
+    }
+
+    fn text(&mut self) -> Result<String, DecodeError> {
+        String::from_utf8(self.bytes()?).map_err(DecodeError::custom)
+    }
+
+    /// Reads a length, and then so many bytes. bincode would allocate them first, so a few bytes could exhaust the memory.
+    /// A limit does not help, because a snapshot may be larger than any limit.
+    fn bytes(&mut self) -> Result<Vec<u8>, DecodeError> {
+        let length = self.scalar()?;
+        self.exactly(length)
+            .map_err(|error| DecodeError::custom(format!("{length} bytes: {error}")))
+    }
+
+    fn exactly(&mut self, length: u64) -> io::Result<Vec<u8>> {
+        if length <= Self::BELIEVED_MAX {
+            let mut bytes = vec![0; usize::try_from(length).map_err(io::Error::other)?];
+            self.0.read_exact(&mut bytes)?;
+            return Ok(bytes);
+        }
+        let mut bytes = Vec::new();
+        let read = (&mut *self.0).take(length).read_to_end(&mut bytes)?;
+        let is_complete = u64::try_from(read).is_ok_and(|read| read == length);
+        if is_complete { Ok(bytes) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
+    }
+}
+
+impl Reader for Stream<'_> {
     fn read(&mut self, bytes: &mut [u8]) -> Result<(), DecodeError> {
         let additional = bytes.len();
-        self.exact(bytes).map_err(|inner| DecodeError::Io { inner, additional })
+        self.0.read_exact(bytes).map_err(|inner| DecodeError::Io { inner, additional })
     }
 }
 
@@ -232,11 +351,6 @@ fn check_format(found: u8) -> Result<(), CodecError> {
     } else {
         Err(CodecError::Format { found })
     }
-}
-
-fn bounded() -> Configuration<bincode::config::LittleEndian, bincode::config::Varint, Limit<LIMIT>>
-{
-    standard().with_limit::<LIMIT>()
 }
 
 #[cfg(test)]

@@ -1,326 +1,224 @@
-//! A wrapper of the decoder with two jobs. It passes everything else on.
+//! Gives serde the values of an [`Input`], in bincode's layout. It leaves out the fields that came after the value's
+//! format: see [`formats`].
 //!
-//! It leaves out the fields that came after the value's format: see [`formats`].
-//!
-//! It reads from a stream without trusting the lengths in it. The bincode decoder allocates the claimed length of a
-//! string or byte array before it has read any of it, so a few bytes could exhaust the memory. A limit does not help,
-//! because a snapshot may be larger than any limit. This wrapper reads strings and bytes itself, in pieces, so that
-//! memory is allocated only for bytes that have arrived.
-#![expect(clippy::inline_always, reason = "unoptimised builds would pay a call for each field")]
+//! bincode's own adapters know no formats, and have one type for slices and another for streams. The compiler builds the
+//! decoding code of each stored type once for each such type, so this one serves both.
 
-use std::cell::RefCell;
-use std::fmt;
-use std::io::{self, Read};
+use std::borrow::Cow;
 
-use serde::Deserialize;
 use serde::de::{
-    DeserializeSeed, Deserializer, EnumAccess, Error, MapAccess, SeqAccess, VariantAccess, Visitor,
+    DeserializeSeed, Deserializer, EnumAccess, IntoDeserializer as _, MapAccess, SeqAccess,
+    VariantAccess, Visitor,
 };
 
-/// Up to this many bytes are allocated at once, without reading in pieces.
-const BELIEVED_MAX: u64 = 64 * 1024;
+use super::{DecodeError, Input, Unsupported};
 
-/// The stream, shared by the decoder and this wrapper.
-pub(super) struct BoundedStream<'r>(RefCell<&'r mut dyn Read>);
+type Result<T> = std::result::Result<T, DecodeError>;
 
-impl<'r> BoundedStream<'r> {
-    pub(super) fn new(from: &'r mut dyn Read) -> Self {
-        Self(RefCell::new(from))
-    }
-
-    pub(super) fn exact(&self, to: &mut [u8]) -> io::Result<()> {
-        self.0.borrow_mut().read_exact(to)
-    }
-
-    fn bytes(&self, length: u64) -> io::Result<Vec<u8>> {
-        let mut from = self.0.borrow_mut();
-        if length <= BELIEVED_MAX {
-            let mut bytes = vec![0; usize::try_from(length).map_err(io::Error::other)?];
-            from.read_exact(&mut bytes)?;
-            return Ok(bytes);
-        }
-        let mut bytes = Vec::new();
-        let read = (&mut **from).take(length).read_to_end(&mut bytes)?;
-        let is_complete = u64::try_from(read).is_ok_and(|read| read == length);
-        if is_complete { Ok(bytes) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
-    }
-}
-
-/// The value that is being read.
-pub(super) struct Source<'s, 'r> {
+/// Reads one value.
+pub(super) struct ValueReader<'de, 'r> {
     pub(super) format: u8,
-    /// The stream; `None` for a slice, whose decoder checks lengths itself.
-    pub(super) stream: Option<&'s BoundedStream<'r>>,
+    pub(super) input: Input<'de, 'r>,
 }
 
-/// A part of the decoder or a visitor, together with the source.
-pub(super) struct Reading<'t, 'r, T> {
-    pub(super) inner: T,
-    pub(super) source: &'t Source<'t, 'r>,
-}
-
-impl<'t, 'r, T> Reading<'t, 'r, T> {
-    #[inline(always)]
-    fn with<U>(&self, inner: U) -> Reading<'t, 'r, U> {
-        Reading { inner, source: self.source }
-    }
-}
-
-/// Passes types that hold no string on to the decoder unchanged.
-macro_rules! plain {
-    ($($name:ident)*) => {$(
-        #[inline(always)]
-        fn $name<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-            self.inner.$name(visitor)
+/// Defines the methods that read one number, flag or character, and pass it to the visitor.
+macro_rules! scalars {
+    ($($deserialize:ident => $visit:ident,)*) => {$(
+        fn $deserialize<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
+            visitor.$visit(self.input.scalar()?)
         }
     )*};
 }
 
-/// Reads a length by the decoder, and then so many bytes from the stream.
-fn bytes<'de, D: Deserializer<'de>>(
-    from: D,
-    stream: &BoundedStream<'_>,
-) -> Result<Vec<u8>, D::Error> {
-    let length = u64::deserialize(from)?;
-    stream.bytes(length).map_err(|error| D::Error::custom(format!("{length} bytes: {error}")))
-}
+impl<'de> Deserializer<'de> for &mut ValueReader<'de, '_> {
+    type Error = DecodeError;
 
-impl<'de, D: Deserializer<'de>> Deserializer<'de> for Reading<'_, '_, D> {
-    type Error = D::Error;
-
-    plain! {
-        deserialize_any deserialize_bool deserialize_i8 deserialize_i16 deserialize_i32 deserialize_i64
-        deserialize_i128 deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64 deserialize_u128
-        deserialize_f32 deserialize_f64 deserialize_char deserialize_unit deserialize_identifier
-        deserialize_ignored_any
+    scalars! {
+        deserialize_bool => visit_bool,
+        deserialize_char => visit_char,
+        deserialize_f32 => visit_f32,
+        deserialize_f64 => visit_f64,
+        deserialize_i8 => visit_i8,
+        deserialize_i16 => visit_i16,
+        deserialize_i32 => visit_i32,
+        deserialize_i64 => visit_i64,
+        deserialize_i128 => visit_i128,
+        deserialize_u8 => visit_u8,
+        deserialize_u16 => visit_u16,
+        deserialize_u32 => visit_u32,
+        deserialize_u64 => visit_u64,
+        deserialize_u128 => visit_u128,
     }
 
-    fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        self.deserialize_string(visitor)
+    fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
+        match self.input.text()? {
+            Cow::Borrowed(text) => visitor.visit_borrowed_str(text),
+            Cow::Owned(text) => visitor.visit_string(text),
+        }
     }
 
-    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        let Some(stream) = self.source.stream else { return self.inner.deserialize_str(visitor) };
-        let text = String::from_utf8(bytes(self.inner, stream)?).map_err(D::Error::custom)?;
-        visitor.visit_string(text)
+    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
+        self.deserialize_str(visitor)
     }
 
-    fn deserialize_bytes<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        self.deserialize_byte_buf(visitor)
+    fn deserialize_bytes<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
+        match self.input.bytes()? {
+            Cow::Borrowed(bytes) => visitor.visit_borrowed_bytes(bytes),
+            Cow::Owned(bytes) => visitor.visit_byte_buf(bytes),
+        }
     }
 
-    fn deserialize_byte_buf<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        let Some(stream) = self.source.stream else { return self.inner.deserialize_bytes(visitor) };
-        visitor.visit_byte_buf(bytes(self.inner, stream)?)
+    fn deserialize_byte_buf<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
+        self.deserialize_bytes(visitor)
     }
 
-    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        let visitor = self.with(visitor);
-        self.inner.deserialize_option(visitor)
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
+        if self.input.option_tag()? { visitor.visit_some(self) } else { visitor.visit_none() }
     }
 
-    fn deserialize_unit_struct<V: Visitor<'de>>(
-        self,
-        name: &'static str,
-        visitor: V,
-    ) -> Result<V::Value, D::Error> {
-        self.inner.deserialize_unit_struct(name, visitor)
+    fn deserialize_unit<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
+        visitor.visit_unit()
+    }
+
+    fn deserialize_unit_struct<V: Visitor<'de>>(self, _: &str, visitor: V) -> Result<V::Value> {
+        visitor.visit_unit()
     }
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(
         self,
-        name: &'static str,
+        name: &str,
         visitor: V,
-    ) -> Result<V::Value, D::Error> {
-        if formats::since(name).is_some_and(|added| added > self.source.format) {
-            return visitor.visit_unit();
-        } else if formats::has_retired(name, self.source.format) {
-            return visitor.visit_some(self);
+    ) -> Result<V::Value> {
+        if formats::since(name).is_some_and(|added| added > self.format) {
+            visitor.visit_unit()
+        } else if formats::has_retired(name, self.format) {
+            visitor.visit_some(self)
+        } else {
+            visitor.visit_newtype_struct(self)
         }
-        let visitor = self.with(visitor);
-        self.inner.deserialize_newtype_struct(name, visitor)
     }
 
-    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        let visitor = self.with(visitor);
-        self.inner.deserialize_seq(visitor)
+    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
+        visitor.visit_seq(Items { left: self.input.scalar()?, reader: self })
     }
 
-    fn deserialize_tuple<V: Visitor<'de>>(
-        self,
-        length: usize,
-        visitor: V,
-    ) -> Result<V::Value, D::Error> {
-        let visitor = self.with(visitor);
-        self.inner.deserialize_tuple(length, visitor)
+    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
+        visitor.visit_map(Items { left: self.input.scalar()?, reader: self })
+    }
+
+    fn deserialize_tuple<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value> {
+        visitor.visit_seq(Items { left: length, reader: self })
     }
 
     fn deserialize_tuple_struct<V: Visitor<'de>>(
         self,
-        name: &'static str,
+        _: &str,
         length: usize,
         visitor: V,
-    ) -> Result<V::Value, D::Error> {
-        let visitor = self.with(visitor);
-        self.inner.deserialize_tuple_struct(name, length, visitor)
-    }
-
-    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        let visitor = self.with(visitor);
-        self.inner.deserialize_map(visitor)
+    ) -> Result<V::Value> {
+        self.deserialize_tuple(length, visitor)
     }
 
     fn deserialize_struct<V: Visitor<'de>>(
         self,
-        name: &'static str,
-        fields: &'static [&'static str],
+        _: &str,
+        fields: &[&str],
         visitor: V,
-    ) -> Result<V::Value, D::Error> {
-        let visitor = self.with(visitor);
-        self.inner.deserialize_struct(name, fields, visitor)
+    ) -> Result<V::Value> {
+        self.deserialize_tuple(fields.len(), visitor)
     }
 
     fn deserialize_enum<V: Visitor<'de>>(
         self,
-        name: &'static str,
-        variants: &'static [&'static str],
+        _: &str,
+        _: &[&str],
         visitor: V,
-    ) -> Result<V::Value, D::Error> {
-        let visitor = self.with(visitor);
-        self.inner.deserialize_enum(name, variants, visitor)
+    ) -> Result<V::Value> {
+        visitor.visit_enum(self)
+    }
+
+    // The bytes hold neither types nor names, so the next three cannot be read.
+    fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value> {
+        Err(Unsupported::AnyNotSupported.into())
+    }
+
+    fn deserialize_identifier<V: Visitor<'de>>(self, _: V) -> Result<V::Value> {
+        Err(Unsupported::IdentifierNotSupported.into())
+    }
+
+    fn deserialize_ignored_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value> {
+        Err(Unsupported::IgnoredAnyNotSupported.into())
     }
 
     fn is_human_readable(&self) -> bool {
-        self.inner.is_human_readable()
+        false
     }
 }
 
-impl<'de, V: Visitor<'de>> Visitor<'de> for Reading<'_, '_, V> {
-    type Value = V::Value;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.inner.expecting(f)
-    }
-
-    fn visit_none<E: Error>(self) -> Result<V::Value, E> {
-        self.inner.visit_none()
-    }
-
-    fn visit_some<D: Deserializer<'de>>(self, from: D) -> Result<V::Value, D::Error> {
-        let from = self.with(from);
-        self.inner.visit_some(from)
-    }
-
-    fn visit_newtype_struct<D: Deserializer<'de>>(self, from: D) -> Result<V::Value, D::Error> {
-        let from = self.with(from);
-        self.inner.visit_newtype_struct(from)
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, items: A) -> Result<V::Value, A::Error> {
-        let items = self.with(items);
-        self.inner.visit_seq(items)
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, items: A) -> Result<V::Value, A::Error> {
-        let items = self.with(items);
-        self.inner.visit_map(items)
-    }
-
-    fn visit_enum<A: EnumAccess<'de>>(self, variant: A) -> Result<V::Value, A::Error> {
-        let variant = self.with(variant);
-        self.inner.visit_enum(variant)
-    }
+/// The unread fields of a struct, items of a list, or entries of a map.
+struct Items<'a, 'de, 'r> {
+    left: usize,
+    reader: &'a mut ValueReader<'de, 'r>,
 }
 
-impl<'de, S: DeserializeSeed<'de>> DeserializeSeed<'de> for Reading<'_, '_, S> {
-    type Value = S::Value;
+impl<'de> SeqAccess<'de> for Items<'_, 'de, '_> {
+    type Error = DecodeError;
 
-    #[inline(always)]
-    fn deserialize<D: Deserializer<'de>>(self, from: D) -> Result<S::Value, D::Error> {
-        let from = self.with(from);
-        self.inner.deserialize(from)
-    }
-}
-
-impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Reading<'_, '_, A> {
-    type Error = A::Error;
-
-    #[inline(always)]
-    fn next_element_seed<S: DeserializeSeed<'de>>(
-        &mut self,
-        seed: S,
-    ) -> Result<Option<S::Value>, A::Error> {
-        let seed = self.with(seed);
-        self.inner.next_element_seed(seed)
+    fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>> {
+        if self.left == 0 {
+            return Ok(None);
+        }
+        self.left -= 1;
+        seed.deserialize(&mut *self.reader).map(Some)
     }
 
     fn size_hint(&self) -> Option<usize> {
-        self.inner.size_hint()
+        Some(self.left)
     }
 }
 
-impl<'de, A: MapAccess<'de>> MapAccess<'de> for Reading<'_, '_, A> {
-    type Error = A::Error;
+impl<'de> MapAccess<'de> for Items<'_, 'de, '_> {
+    type Error = DecodeError;
 
-    fn next_key_seed<S: DeserializeSeed<'de>>(
-        &mut self,
-        seed: S,
-    ) -> Result<Option<S::Value>, A::Error> {
-        let seed = self.with(seed);
-        self.inner.next_key_seed(seed)
+    fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>> {
+        self.next_element_seed(seed)
     }
 
-    fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, A::Error> {
-        let seed = self.with(seed);
-        self.inner.next_value_seed(seed)
+    fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value> {
+        seed.deserialize(&mut *self.reader)
     }
 
     fn size_hint(&self) -> Option<usize> {
-        self.inner.size_hint()
+        Some(self.left)
     }
 }
 
-impl<'de, 't, 'r, A: EnumAccess<'de>> EnumAccess<'de> for Reading<'t, 'r, A> {
-    type Error = A::Error;
-    type Variant = Reading<'t, 'r, A::Variant>;
+impl<'de> EnumAccess<'de> for &mut ValueReader<'de, '_> {
+    type Error = DecodeError;
+    type Variant = Self;
 
-    fn variant_seed<S: DeserializeSeed<'de>>(
-        self,
-        seed: S,
-    ) -> Result<(S::Value, Self::Variant), A::Error> {
-        let source = self.source;
-        let (which, variant) = self.inner.variant_seed(seed)?;
-        Ok((which, Reading { inner: variant, source }))
+    fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Self)> {
+        let index: u32 = self.input.scalar()?;
+        seed.deserialize(index.into_deserializer()).map(|variant| (variant, self))
     }
 }
 
-impl<'de, A: VariantAccess<'de>> VariantAccess<'de> for Reading<'_, '_, A> {
-    type Error = A::Error;
+impl<'de> VariantAccess<'de> for &mut ValueReader<'de, '_> {
+    type Error = DecodeError;
 
-    fn unit_variant(self) -> Result<(), A::Error> {
-        self.inner.unit_variant()
+    fn unit_variant(self) -> Result<()> {
+        Ok(())
     }
 
-    fn newtype_variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<S::Value, A::Error> {
-        let seed = self.with(seed);
-        self.inner.newtype_variant_seed(seed)
+    fn newtype_variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<S::Value> {
+        seed.deserialize(self)
     }
 
-    fn tuple_variant<V: Visitor<'de>>(
-        self,
-        length: usize,
-        visitor: V,
-    ) -> Result<V::Value, A::Error> {
-        let visitor = self.with(visitor);
-        self.inner.tuple_variant(length, visitor)
+    fn tuple_variant<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value> {
+        self.deserialize_tuple(length, visitor)
     }
 
-    fn struct_variant<V: Visitor<'de>>(
-        self,
-        fields: &'static [&'static str],
-        visitor: V,
-    ) -> Result<V::Value, A::Error> {
-        let visitor = self.with(visitor);
-        self.inner.struct_variant(fields, visitor)
+    fn struct_variant<V: Visitor<'de>>(self, fields: &[&str], visitor: V) -> Result<V::Value> {
+        self.deserialize_tuple(fields.len(), visitor)
     }
 }
