@@ -1,7 +1,7 @@
 //! Compares the orders of all channels with the movements of a ledger, line by line.
 
-use testkit::Node;
-use testkit::ledger::{Booked, OrderLine, by_order_line, movements};
+use driver::Node;
+use driver::ledger::{Booked, OrderLine, by_order_line, movements};
 
 use super::shops::DemoShops;
 use super::visitor::is_by_visitor;

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use driver::checkout::{PairedCheckout, hold};
 use marketplace::{ShopKind, SimulatedShop};
 use runtime::clock::machine_ms;
 use serde_json::{Value, json};
-use testkit::checkout::{PairedCheckout, hold};
 use tokio::time::Instant;
 
 use super::SIGNED;

@@ -3,10 +3,10 @@
 use std::path::Path;
 use std::time::Duration;
 
+use driver::http::Http;
+use driver::{Node, Token, leader_of, try_found};
 use rustix::process::Signal;
 use serde_json::Value;
-use testkit::http::Http;
-use testkit::{Node, Token, leader_of, try_found};
 
 use super::shops::DemoShops;
 use super::{BUFFER, DemoOptions, SIGNED};
@@ -185,7 +185,7 @@ impl Nodes {
 
     /// The current leader.
     pub(super) async fn leader(&self) -> Option<usize> {
-        leader_of(&self.all).await
+        leader_of(&self.all.iter().collect::<Vec<_>>()).await
     }
 
     /// Sends SIGKILL, so that the node cannot flush or hand over.

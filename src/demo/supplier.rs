@@ -2,8 +2,8 @@
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
+use driver::within;
 use serde_json::json;
-use testkit::within;
 
 use super::nodes::Nodes;
 use super::offers::Offers;

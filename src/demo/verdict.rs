@@ -10,8 +10,8 @@ use super::nodes::Nodes;
 use super::offers::{KindOfOffers, Offers};
 use super::shops::DemoShops;
 use super::visitor::Influence;
+use driver::Node;
 use runtime::terminal::print_line;
-use testkit::Node;
 
 /// How long it tries to compare all replicas at the same index.
 const COMPARED: Duration = Duration::from_secs(30);

@@ -1,12 +1,14 @@
 //! Starts nodes that form one cluster.
 
 use std::fmt::Write as _;
+use std::ops::Deref;
 use std::time::Duration;
 
+use driver::{leader_of, try_found};
 use serde_json::Value;
 
 use super::http::Http;
-use super::{Node, leader_of, try_found, until, until_true};
+use super::{Node, until, until_true};
 
 /// Nodes of one cluster, once it is founded.
 pub struct Cluster {
@@ -54,7 +56,8 @@ impl Cluster {
 
     /// The position of the leader in `nodes`, as the running nodes see it.
     pub async fn leader(&self) -> usize {
-        until("some node leads", async || leader_of(&self.nodes).await).await
+        let nodes: Vec<&driver::Node> = self.nodes.iter().map(Deref::deref).collect();
+        until("some node leads", async || leader_of(&nodes).await).await
     }
 
     /// Waits until all inboxes are empty and all nodes are at the same index. All digests must be equal then.
@@ -65,7 +68,7 @@ impl Cluster {
 
 /// Timing for tests that ask only once and would fail if the leader changed: it does not change, however busy the
 /// machine is.
-pub const fn steady(node: &mut Node) {
+pub fn steady(node: &mut Node) {
     node.timing_ms = Some([1_500, 6_000]);
 }
 
@@ -76,7 +79,7 @@ pub fn patient(node: &mut Node) {
 
 /// Founds a cluster of running nodes, and waits until each is ready.
 pub async fn found(nodes: &[&Node]) {
-    try_found(nodes).await.unwrap();
+    try_found(&nodes.iter().copied().map(Deref::deref).collect::<Vec<_>>()).await.unwrap();
     for node in nodes {
         until_true("a node is ready", async || {
             node.api("GET", "/readyz?leader", &[], "")

@@ -252,7 +252,7 @@ pub fn challenge(code: &str) -> String {
     hex(&Sha256::digest(format!("{code}{EBAY_TOKEN}{EBAY_ENDPOINT}")))
 }
 
-pub(crate) fn mac(key: &[u8], parts: &[&[u8]]) -> Vec<u8> {
+fn mac(key: &[u8], parts: &[&[u8]]) -> Vec<u8> {
     let mac = Hmac::<Sha256>::new_from_slice(key).unwrap();
     let mac = parts.iter().fold(mac, Hmac::<Sha256>::chain_update);
     mac.finalize().into_bytes().to_vec()

@@ -5,13 +5,13 @@ use std::net::{TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
-use std::time::Duration;
 
+use driver::{PATIENCE, StartError, Token, isolated, try_write_private, within};
 use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::http::Answer;
-use crate::node::{Node, StartError, Token, isolated, try_write_private, within};
+use crate::node::Node;
 use crate::orders::Webhook;
 
 /// A token with all scopes.
@@ -24,8 +24,6 @@ pub const WRITER: &str = "test-token-that-may-write";
 pub const SECRET: &str = "hush-this-is-the-secret-of-a-test";
 /// The channel that receives all webhooks.
 pub const CHANNEL: &str = "north";
-/// Timeout for everything that may be slow, but not wrong.
-pub const PATIENCE: Duration = Duration::from_secs(60);
 
 const TOKENS: [Token; 3] = [
     Token { name: "all", secret: TOKEN, scopes: &["read", "write", "admin"] },

@@ -91,32 +91,36 @@ fn tests_skip_through_the_kit() {
     assert!(found.is_empty(), "these must call `testkit::skip`: {found:?}");
 }
 
+/// The tree of all that these packages need outside their tests. It has the folder of each crate of the workspace.
+fn dependencies_of(packages: &[&str]) -> String {
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.args(["tree", "--frozen", "--edges=no-dev"]);
+    cargo.args(packages.iter().flat_map(|package| ["-p", package]));
+    String::from_utf8(cargo.current_dir(ROOT).output().unwrap().stdout).unwrap()
+}
+
 /// A simulator in the node's crates would be built, and could be called, wherever a node is.
 #[test]
 fn the_crates_of_the_product_do_not_depend_on_the_lab() {
-    let mut cargo = Command::new(env!("CARGO"));
     // The API uses every other crate of a node.
-    cargo.args([
-        "tree",
-        "--frozen",
-        "--edges=no-dev",
-        "-p",
-        "stockraft-api",
-        "-p",
-        "stockraft-client",
-    ]);
-    let tree = String::from_utf8(cargo.current_dir(ROOT).output().unwrap().stdout).unwrap();
+    let tree = dependencies_of(&["stockraft-api", "stockraft-client"]);
     assert!(tree.contains("stockraft-node") && tree.contains("stockraft-state"), "{tree}");
     assert!(!tree.contains(&format!("{ROOT}/src/demo")), "{tree}");
+}
+
+/// Each user would build a crate for tests that the binary depends on.
+#[test]
+fn the_binary_depends_on_no_crate_under_tests() {
+    let tree = dependencies_of(&["stockraft"]);
+    assert!(tree.contains(&format!("{ROOT}/src/demo/driver")), "{tree}");
+    assert!(!tree.contains(&format!("{ROOT}/tests/")), "{tree}");
 }
 
 /// One dependency on the state would rebuild all of these for each changed rule.
 #[test]
 fn connectors_and_clients_do_not_depend_on_the_rules() {
-    let mut cargo = Command::new(env!("CARGO"));
     // The console uses the client, the config, the connectors and the file readers.
-    cargo.args(["tree", "--frozen", "--edges=no-dev", "-p", "stockraft-console"]);
-    let tree = String::from_utf8(cargo.current_dir(ROOT).output().unwrap().stdout).unwrap();
+    let tree = dependencies_of(&["stockraft-console"]);
     assert!(tree.contains("stockraft-connectors"), "{tree}");
     // The rules and the dispatch use this crate too.
     assert!(!tree.contains("stockraft-records"), "{tree}");

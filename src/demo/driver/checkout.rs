@@ -1,18 +1,20 @@
-//! The side of a shop that asks before it sells. It returns errors, because the demo uses it.
+//! The side of a shop that asks before it sells.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use marketplace::SimulatedShop;
 use marketplace::connect::shop_listing;
 use runtime::clock::machine_ms;
 use serde_json::{Value, json};
+use sha2::Sha256;
 use tokio::time::{Instant, sleep};
 
+use crate::Node;
 use crate::http::Answer;
-use crate::senders::mac;
-use crate::{Node, unique};
 
 /// The signing side of a shop whose checkout is paired with a node.
 #[derive(Clone)]
@@ -47,8 +49,11 @@ impl PairedCheckout {
 
     /// Sends a request once.
     pub async fn send(&self, node: &Node, body: &Value) -> Result<Answer, String> {
-        let (id, seconds) = (unique().to_string(), (machine_ms() / 1_000 - self.age_s).to_string());
-        let code = mac(&self.key, &[format!("{id}.{seconds}.{body}").as_bytes()]);
+        static NEXT_ID: AtomicU64 = AtomicU64::new(1);
+        let id = NEXT_ID.fetch_add(1, Ordering::Relaxed).to_string();
+        let seconds = (machine_ms() / 1_000 - self.age_s).to_string();
+        let mac = Hmac::<Sha256>::new_from_slice(&self.key).map_err(|error| error.to_string())?;
+        let code = mac.chain_update(format!("{id}.{seconds}.{body}")).finalize().into_bytes();
         let signature = format!("v1,{}", STANDARD.encode(code));
         let mut headers = vec![
             ("webhook-id", &*id),

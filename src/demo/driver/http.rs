@@ -1,8 +1,6 @@
 //! The HTTP client: one request, one answer, whatever its status. A request is never repeated.
-#![deny(clippy::unwrap_used, clippy::expect_used)]
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -15,9 +13,6 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use runtime::http::root;
 use serde_json::Value;
-use tokio::sync::{RwLock, RwLockReadGuard};
-
-use super::random;
 
 /// Timeout for one answer.
 const ANSWER: Duration = Duration::from_secs(20);
@@ -35,30 +30,6 @@ impl From<u16> for Door {
 impl From<SocketAddr> for Door {
     fn from(address: SocketAddr) -> Self {
         Self(address)
-    }
-}
-
-/// The doors of a cluster whose members may change while clients send.
-#[derive(Clone)]
-pub struct Doors(Arc<RwLock<Vec<Door>>>);
-
-impl Doors {
-    /// The doors at the start.
-    pub fn new<D: Into<Door> + Copy>(doors: &[D]) -> Self {
-        Self(Arc::new(RwLock::new(doors.iter().map(|door| (*door).into()).collect())))
-    }
-
-    /// One of the doors. It remains a door of the cluster as long as the guard is held.
-    #[expect(clippy::unwrap_used, reason = "only tests choose doors")]
-    pub async fn one(&self, state: &mut u64) -> RwLockReadGuard<'_, Door> {
-        let doors = self.0.read().await;
-        let chosen = random(state, u64::try_from(doors.len()).unwrap());
-        RwLockReadGuard::map(doors, |doors| &doors[usize::try_from(chosen).unwrap()])
-    }
-
-    /// Replaces the doors. Returns once nobody uses a former door any more.
-    pub async fn set(&self, doors: Vec<Door>) {
-        *self.0.write().await = doors;
     }
 }
 
@@ -86,7 +57,11 @@ impl Answer {
         String::from_utf8_lossy(&self.body).into_owned()
     }
 
-    /// The body as JSON, for tests. Panics if it is none.
+    /// The body as JSON, for tests.
+    ///
+    /// # Panics
+    /// If the body is not JSON.
+    #[expect(clippy::panic, reason = "only tests call this")]
     pub fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or_else(|_| panic!("no JSON: {}", self.text()))
     }

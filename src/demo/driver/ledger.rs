@@ -1,5 +1,4 @@
 //! Adds up the movements of a ledger by order line, so that they can be compared with the orders that were sent.
-#![deny(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 use std::collections::BTreeMap;
 

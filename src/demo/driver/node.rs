@@ -1,5 +1,4 @@
-//! One node: its config, its process and its API. Every function here returns its errors.
-#![deny(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+//! One node: its config, its process and its API.
 
 use std::fs;
 use std::io::{self, Write as _};
@@ -17,7 +16,9 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::http::{Answer, Door, Http};
-use crate::wan::Namespace;
+
+/// Timeout for everything that may be slow, but not wrong.
+pub const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A token of a node's API.
 #[derive(Clone, Copy, Debug)]
@@ -53,8 +54,6 @@ pub struct Node {
     pub address: Ipv4Addr,
     /// The ports for webhooks, the API and peers.
     pub ports: [u16; 3],
-    /// The network namespace in which it runs, if it is not that of this process.
-    pub network: Option<Namespace>,
     /// The directory of its config and its log.
     pub dir: PathBuf,
     /// The directory of its databases.
@@ -94,7 +93,6 @@ impl Node {
             cluster: "tests",
             address: Ipv4Addr::LOCALHOST,
             ports,
-            network: None,
             data_dir: dir.join("data"),
             dir,
             advertised: None,
@@ -106,7 +104,7 @@ impl Node {
             env: Vec::new(),
             files_max: None,
             listen: String::new(),
-            patience: crate::PATIENCE,
+            patience: PATIENCE,
             http: Http::new(),
             child: None,
         }
@@ -160,10 +158,7 @@ impl Node {
         command.stdin(Stdio::piped()).stdout(log.try_clone()?).stderr(log);
         // Ctrl-C in the terminal must only reach the starter, which may still need its nodes.
         command.process_group(0);
-        self.child = Some(match &self.network {
-            None => command.spawn()?,
-            Some(network) => network.run(|| command.spawn())?,
-        });
+        self.child = Some(command.spawn()?);
         Ok(())
     }
 
@@ -328,14 +323,6 @@ impl Node {
 impl Drop for Node {
     fn drop(&mut self) {
         self.kill();
-        if std::thread::panicking() {
-            let log = self.log();
-            let tail: Vec<&str> = log.lines().rev().take(15).collect();
-            eprintln!("node {} said last:", self.id);
-            for line in tail.iter().rev() {
-                eprintln!("  {line}");
-            }
-        }
     }
 }
 
@@ -357,7 +344,7 @@ pub async fn try_found(nodes: &[&Node]) -> Result<(), String> {
 }
 
 /// The position of the leader among these nodes, as the running ones see it.
-pub async fn leader_of(nodes: &[Node]) -> Option<usize> {
+pub async fn leader_of(nodes: &[&Node]) -> Option<usize> {
     for (n, node) in nodes.iter().enumerate() {
         if node.status().await.is_some_and(|status| status["role"] == "leader") {
             return Some(n);
@@ -382,7 +369,7 @@ pub async fn within<T>(timeout: Duration, mut ask: impl AsyncFnMut() -> Option<T
 }
 
 /// A command that does not inherit what this machine says of tokens, nodes and logging.
-pub(crate) fn isolated(program: &Path) -> Command {
+pub fn isolated(program: &Path) -> Command {
     let mut command = Command::new(program);
     for name in ["STOCKRAFT_TOKEN", "STOCKRAFT_NODE", "STOCKRAFT_LOG", "STOCKRAFT_LOG_FORMAT"] {
         command.env_remove(name);
@@ -391,7 +378,7 @@ pub(crate) fn isolated(program: &Path) -> Command {
 }
 
 /// Writes a file that only its owner can read, as required for files with secrets.
-pub(crate) fn try_write_private(path: &Path, text: &str) -> io::Result<()> {
+pub fn try_write_private(path: &Path, text: &str) -> io::Result<()> {
     let mut options = fs::File::options();
     options.create(true).write(true).truncate(true).mode(0o600);
     options.open(path)?.write_all(text.as_bytes())

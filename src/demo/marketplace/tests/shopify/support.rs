@@ -8,6 +8,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use driver::http::Http;
 use http_body_util::{BodyExt, Full};
 use hyper::{Request, Response, StatusCode, header::HeaderMap, server::conn::http1};
 use hyper_util::rt::TokioIo;
@@ -16,7 +17,6 @@ use marketplace::{
     shopify::API_VERSION,
 };
 use serde_json::{Value, json};
-use testkit::http::Http;
 use tokio::{net::TcpListener, sync::watch};
 
 pub(crate) const LOCATION: &str = "gid://shopify/Location/24826418";

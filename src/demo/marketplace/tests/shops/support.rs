@@ -8,13 +8,13 @@ use std::{
 };
 
 use bytes::Bytes;
+use driver::http::Http;
 use http_body_util::{BodyExt, Full};
 use hyper::{Request, Response, StatusCode, Version, header::HeaderMap, server::conn::http1};
 use hyper_util::rt::TokioIo;
 use marketplace::{ShopFaults, ShopItem, ShopKind, ShopOptions, SimulatedShop, Stats, Totals};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
-use testkit::http::Http;
 use tokio::net::TcpListener;
 
 /// Longest wait of any test: one that hangs must fail, not stop the run.

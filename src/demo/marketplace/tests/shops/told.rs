@@ -2,11 +2,11 @@
 //! said. A simulated channel that is kinder than the real one would hide what a client does wrong.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use driver::http::Http;
 use marketplace::{
     AnswerRate, MoveKind, Outage, ShopFaults, ShopKind, ShopOptions, SimulatedShop, ebay, odoo,
 };
 use serde_json::{Value, json};
-use testkit::http::Http;
 
 use super::support::{Answered, call, options};
 

@@ -3,6 +3,7 @@
 use std::{io::Read, time::Duration};
 
 use bytes::Bytes;
+use driver::http::{Answer, Http};
 use flate2::read::GzDecoder;
 use http_body_util::Full;
 use hyper::{Method, Request};
@@ -11,7 +12,6 @@ use marketplace::{
     amazon::{AmazonFaults, UsagePlan},
 };
 use serde_json::{Value, json};
-use testkit::http::{Answer, Http};
 
 use super::{
     account::{seller, start},

@@ -8,11 +8,11 @@ use aws_sigv4::{
     sign::v4,
 };
 use bytes::Bytes;
+use driver::http::Http;
 use http_body_util::Full;
 use hyper::{HeaderMap, Request};
 use marketplace::{clock, sqs};
 use serde_json::{Value, json};
-use testkit::http::Http;
 
 /// Longest wait of any test: one that hangs must fail, not stop the run.
 const PATIENCE: Duration = Duration::from_secs(30);
