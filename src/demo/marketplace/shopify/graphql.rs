@@ -1,12 +1,15 @@
 //! The part of GraphQL that an inventory sync needs: one operation, its fields with arguments, directives and inline
 //! fragments. Named fragments are not supported.
 
-use std::{collections::BTreeMap, iter::Peekable, str::Chars, vec::IntoIter};
+use std::collections::BTreeMap;
 
+use graphql_parser::query::{
+    self as syntax, Definition, OperationDefinition, Selection, SelectionSet,
+};
 use serde_json::{Map, Value};
 
-/// The deepest nesting of selections and values. Deeper documents are refused.
-const DEPTH_MAX: usize = 24;
+/// The values that a request sends beside its document.
+type Variables = Map<String, Value>;
 
 /// A parsed document with its variables filled in.
 #[derive(Clone, Debug, PartialEq)]
@@ -30,256 +33,86 @@ pub(crate) struct Field {
 }
 
 /// Parses a document. The error is a text for the client.
-pub(crate) fn parse(document: &str, variables: &Map<String, Value>) -> Result<Operation, String> {
-    let tokens = tokens(document)?;
-    let mut parser = Parser { tokens: tokens.into_iter().peekable(), variables, depth: 0 };
-    let operation = parser.operation()?;
-    match parser.tokens.next() {
-        None => Ok(operation),
-        Some(_) => Err("only one operation is understood in a document".to_owned()),
-    }
+pub(crate) fn parse(document: &str, variables: &Variables) -> Result<Operation, String> {
+    let document = syntax::parse_query::<&str>(document).map_err(|error| error.to_string())?;
+    let [Definition::Operation(operation)] = document.definitions.as_slice() else {
+        return Err("only one operation is understood in a document".to_owned());
+    };
+    let (mutation, selection) = match operation {
+        OperationDefinition::SelectionSet(selection) => (false, selection),
+        OperationDefinition::Query(query) => (false, &query.selection_set),
+        OperationDefinition::Mutation(mutation) => (true, &mutation.selection_set),
+        OperationDefinition::Subscription(_) => {
+            return Err("a subscription is not understood".to_owned());
+        }
+    };
+    Ok(Operation { mutation, fields: fields(selection, variables)? })
 }
 
-#[derive(Clone, Debug, PartialEq)]
-enum GraphqlToken {
-    Name(String),
-    Variable(String),
-    Text(String),
-    Number(String),
-    Spread,
-    Mark(char),
+/// The selected fields, with those of inline fragments among them.
+fn fields<'a>(
+    selection: &SelectionSet<'a, &'a str>,
+    variables: &Variables,
+) -> Result<Vec<Field>, String> {
+    let mut selected = Vec::new();
+    for item in &selection.items {
+        match item {
+            Selection::Field(field) => {
+                let directives = field.directives.iter().map(|directive| {
+                    (directive.name.to_owned(), arguments(&directive.arguments, variables))
+                });
+                selected.push(Field {
+                    key: field.alias.unwrap_or(field.name).to_owned(),
+                    name: field.name.to_owned(),
+                    arguments: arguments(&field.arguments, variables),
+                    directives: directives.collect(),
+                    fields: fields(&field.selection_set, variables)?,
+                });
+            }
+            Selection::InlineFragment(fragment) => {
+                selected.extend(fields(&fragment.selection_set, variables)?);
+            }
+            Selection::FragmentSpread(_) => {
+                return Err("named fragments are not understood".to_owned());
+            }
+        }
+    }
+    Ok(selected)
 }
 
-fn tokens(document: &str) -> Result<Vec<GraphqlToken>, String> {
-    let mut tokens = Vec::new();
-    let mut rest = document.chars().peekable();
-    while let Some(next) = rest.next() {
-        let token = match next {
-            ' ' | '\t' | '\n' | '\r' | ',' | '\u{feff}' => continue,
-            '#' => {
-                while rest.next_if(|c| *c != '\n').is_some() {}
-                continue;
-            }
-            '"' => GraphqlToken::Text(text(&mut rest)?),
-            '$' => GraphqlToken::Variable(word(None, &mut rest)),
-            '.' => {
-                if rest.next() != Some('.') || rest.next() != Some('.') {
-                    return Err("a single dot".to_owned());
-                }
-                GraphqlToken::Spread
-            }
-            c if c == '_' || c.is_ascii_alphabetic() => {
-                GraphqlToken::Name(word(Some(c), &mut rest))
-            }
-            c if c == '-' || c.is_ascii_digit() => {
-                let mut number = String::from(c);
-                while let Some(c) = rest.next_if(|c| c.is_ascii_digit() || "+-.eE".contains(*c)) {
-                    number.push(c);
-                }
-                GraphqlToken::Number(number)
-            }
-            c if "{}()[]:!=@|&".contains(c) => GraphqlToken::Mark(c),
-            c => return Err(format!("unexpected character {c:?}")),
-        };
-        tokens.push(token);
-    }
-    Ok(tokens)
+fn arguments<'a>(
+    written: &[(&'a str, syntax::Value<'a, &'a str>)],
+    variables: &Variables,
+) -> Arguments {
+    written.iter().filter_map(|(name, value)| entry(name, value, variables)).collect()
 }
 
-fn word(first: Option<char>, rest: &mut Peekable<Chars<'_>>) -> String {
-    let mut word: String = first.into_iter().collect();
-    while let Some(c) = rest.next_if(|c| *c == '_' || c.is_ascii_alphanumeric()) {
-        word.push(c);
-    }
-    word
+/// An argument, or an entry of an object; `None` for a variable that was not sent.
+fn entry<'a>(
+    name: &str,
+    value: &syntax::Value<'a, &'a str>,
+    variables: &Variables,
+) -> Option<(String, Value)> {
+    Some((name.to_owned(), to_json(value, variables)?))
 }
 
-/// Parses a string after its opening quote. Escapes are those of JSON.
-fn text(rest: &mut Peekable<Chars<'_>>) -> Result<String, String> {
-    let mut raw = String::from('"');
-    loop {
-        let c = rest.next().ok_or("a string without an end")?;
-        raw.push(c);
-        match c {
-            '"' => break,
-            '\\' => raw.push(rest.next().ok_or("a string without an end")?),
-            _ => {}
+/// Converts a value; `None` for a variable that was not sent.
+fn to_json<'a>(value: &syntax::Value<'a, &'a str>, variables: &Variables) -> Option<Value> {
+    Some(match value {
+        syntax::Value::Variable(name) => variables.get(*name)?.clone(),
+        syntax::Value::Int(number) => number.as_i64().into(),
+        syntax::Value::Float(number) => (*number).into(),
+        syntax::Value::String(text) => text.as_str().into(),
+        syntax::Value::Boolean(is_true) => (*is_true).into(),
+        syntax::Value::Null => Value::Null,
+        syntax::Value::Enum(name) => (*name).into(),
+        syntax::Value::List(values) => {
+            values.iter().map(|value| to_json(value, variables).unwrap_or_default()).collect()
         }
-    }
-    serde_json::from_str(&raw).map_err(|_| format!("a string that cannot be read: {raw}"))
-}
-
-struct Parser<'a> {
-    tokens: Peekable<IntoIter<GraphqlToken>>,
-    variables: &'a Map<String, Value>,
-    depth: usize,
-}
-
-impl Parser<'_> {
-    fn operation(&mut self) -> Result<Operation, String> {
-        let mut mutation = false;
-        if let Some(GraphqlToken::Name(kind)) =
-            self.tokens.next_if(|token| matches!(token, GraphqlToken::Name(_)))
-        {
-            mutation = match kind.as_str() {
-                "query" => false,
-                "mutation" => true,
-                other => return Err(format!("a {other} is not understood")),
-            };
-            self.tokens.next_if(|token| matches!(token, GraphqlToken::Name(_)));
-            self.skip_definitions()?;
-            self.directives()?;
+        syntax::Value::Object(entries) => {
+            entries.iter().filter_map(|(name, value)| entry(name, value, variables)).collect()
         }
-        let fields = self.selection()?;
-        if fields.is_empty() {
-            return Err("nothing is selected".to_owned());
-        }
-        Ok(Operation { mutation, fields })
-    }
-
-    /// Skips the types of the variables, because the values are enough.
-    fn skip_definitions(&mut self) -> Result<(), String> {
-        if !self.took('(') {
-            return Ok(());
-        }
-        let mut open = 1_usize;
-        while open > 0 {
-            match self.tokens.next().ok_or("variables without an end")? {
-                GraphqlToken::Mark('(') => open += 1,
-                GraphqlToken::Mark(')') => open -= 1,
-                _ => {}
-            }
-        }
-        Ok(())
-    }
-
-    fn selection(&mut self) -> Result<Vec<Field>, String> {
-        self.expect('{')?;
-        self.enter()?;
-        let mut fields = Vec::new();
-        while !self.took('}') {
-            match self.tokens.next() {
-                Some(GraphqlToken::Name(name)) => fields.push(self.field(name)?),
-                Some(GraphqlToken::Spread) => fields.append(&mut self.inline_fragment()?),
-                other => return Err(format!("expected a field, found {other:?}")),
-            }
-        }
-        self.depth -= 1;
-        Ok(fields)
-    }
-
-    fn inline_fragment(&mut self) -> Result<Vec<Field>, String> {
-        match self.tokens.next_if(|token| matches!(token, GraphqlToken::Name(_))) {
-            Some(GraphqlToken::Name(on)) if on == "on" => {
-                self.tokens.next();
-            }
-            Some(_) => return Err("named fragments are not understood".to_owned()),
-            None => {}
-        }
-        self.directives()?;
-        self.selection()
-    }
-
-    fn field(&mut self, first: String) -> Result<Field, String> {
-        let (key, name) =
-            if self.took(':') { (first, self.name()?) } else { (first.clone(), first) };
-        let arguments = self.arguments()?;
-        let directives = self.directives()?;
-        let open = self.tokens.peek() == Some(&GraphqlToken::Mark('{'));
-        let fields = if open { self.selection()? } else { Vec::new() };
-        Ok(Field { key, name, arguments, directives, fields })
-    }
-
-    fn directives(&mut self) -> Result<BTreeMap<String, Arguments>, String> {
-        let mut directives = BTreeMap::new();
-        while self.took('@') {
-            let name = self.name()?;
-            let arguments = self.arguments()?;
-            directives.insert(name, arguments);
-        }
-        Ok(directives)
-    }
-
-    fn arguments(&mut self) -> Result<Arguments, String> {
-        let mut arguments = Arguments::new();
-        if !self.took('(') {
-            return Ok(arguments);
-        }
-        while !self.took(')') {
-            let name = self.name()?;
-            self.expect(':')?;
-            if let Some(value) = self.value()? {
-                arguments.insert(name, value);
-            }
-        }
-        Ok(arguments)
-    }
-
-    /// Parses a value; `None` for a variable that was not sent.
-    fn value(&mut self) -> Result<Option<Value>, String> {
-        let value = match self.tokens.next().ok_or("a value is missing")? {
-            GraphqlToken::Variable(name) => return Ok(self.variables.get(&name).cloned()),
-            GraphqlToken::Text(text) => Value::String(text),
-            GraphqlToken::Number(number) => serde_json::from_str(&number)
-                .map_err(|_| format!("a number that cannot be read: {number}"))?,
-            GraphqlToken::Name(name) => match name.as_str() {
-                "null" => Value::Null,
-                "true" => Value::Bool(true),
-                "false" => Value::Bool(false),
-                _ => Value::String(name),
-            },
-            GraphqlToken::Mark('[') => {
-                self.enter()?;
-                let mut values = Vec::new();
-                while !self.took(']') {
-                    values.push(self.value()?.unwrap_or(Value::Null));
-                }
-                self.depth -= 1;
-                Value::Array(values)
-            }
-            GraphqlToken::Mark('{') => {
-                self.enter()?;
-                let mut object = Map::new();
-                while !self.took('}') {
-                    let name = self.name()?;
-                    self.expect(':')?;
-                    if let Some(value) = self.value()? {
-                        object.insert(name, value);
-                    }
-                }
-                self.depth -= 1;
-                Value::Object(object)
-            }
-            other => return Err(format!("expected a value, found {other:?}")),
-        };
-        Ok(Some(value))
-    }
-
-    fn enter(&mut self) -> Result<(), String> {
-        self.depth += 1;
-        if self.depth > DEPTH_MAX {
-            return Err(format!("nested deeper than {DEPTH_MAX}"));
-        }
-        Ok(())
-    }
-
-    fn name(&mut self) -> Result<String, String> {
-        match self.tokens.next() {
-            Some(GraphqlToken::Name(name)) => Ok(name),
-            other => Err(format!("expected a name, found {other:?}")),
-        }
-    }
-
-    fn took(&mut self, mark: char) -> bool {
-        self.tokens.next_if_eq(&GraphqlToken::Mark(mark)).is_some()
-    }
-
-    fn expect(&mut self, mark: char) -> Result<(), String> {
-        if self.took(mark) {
-            return Ok(());
-        }
-        Err(format!("expected {mark:?}, found {:?}", self.tokens.peek()))
-    }
+    })
 }
 
 #[cfg(test)]
