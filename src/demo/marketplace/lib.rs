@@ -81,8 +81,7 @@ pub use shop::{
     AnswerRate, AppliedQuotas, ComparedRow, Label, MoveKind, OpenOrder, OrderBook, OriginalOrder,
     ProductEvent, QuotaUse, Restock, SaleWay, SentWebhook, SetResult, SettingManner, ShopChange,
     ShopFaults, ShopItem, ShopKind, ShopOptions, ShopOrder, ShopOrderLine, ShopProduct,
-    ShopSubscription, SimulatedShop, Stats, Subscription, Totals, VirtualShop, WalmartAuth,
-    WebhookDraft,
+    ShopSubscription, SimulatedShop, Stats, Subscription, Totals, VirtualShop, WebhookDraft,
 };
 pub use warehouse::{Bin, Oversell, Warehouse};
 pub use wire::hex;

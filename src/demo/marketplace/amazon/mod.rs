@@ -2,17 +2,13 @@
 //! time later.
 //!
 //! - An order goes from `Pending` to `Unshipped`, then to `PartiallyShipped` and `Shipped`, or to `Canceled`.
-//! - Every change is sent as a notification: for the whole order or for each item, and in one of three envelopes.
+//! - Every change is sent as a notification: for the whole order or for each item, and in one of two envelopes.
 //! - The API answers within its usage plans: Login with Amazon issues access tokens, and `searchOrders` and `getOrder`
 //!   of the orders API 2026-01-01 list the orders.
 //! - Quantities are set by patches of listings and by feeds.
 //! - A report lists the listings. Amazon fulfils those that are not tracked.
 //!
-//! [`sns`] creates signed SNS deliveries for separate tests.
-//!
 //! Source: Amazon's published models of these APIs and notifications.
-
-pub mod sns;
 
 mod api;
 mod feeds;
@@ -215,14 +211,7 @@ impl Dialect for AmazonDialect {
             published_ms: try_.now,
         };
         let body = writer.write(notice, &mut self.envelopes).to_string();
-        let through = self.envelopes.chance(self.faults.amazon.topic);
-        let body = match self.options.amazon.topic.as_ref() {
-            Some(topic) if through => {
-                topic.notification(&self.envelopes.uuid(), None, &body, try_.now).body
-            }
-            _ => body.into(),
-        };
-        WireMessage { body, ..WireMessage::default() }
+        WireMessage { body: body.into(), ..WireMessage::default() }
     }
 
     fn quota(&self, call: &ShopCall) -> CallQuota {

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use super::sns::SnsTopic;
-
 /// The rate limit of an operation: a token bucket.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct UsagePlan {
@@ -76,8 +74,6 @@ pub struct AmazonOptions {
     pub applied_after: Duration,
     /// The handling time of each listing at the start, in days.
     pub handling_days: Option<i64>,
-    /// The topic that some notifications pass before they reach the queue: see [`AmazonFaults::topic`].
-    pub topic: Option<SnsTopic>,
     /// Another marketplace of the seller, whose reports end as `FATAL`.
     pub failing_marketplace: Option<String>,
     /// Reports have Japanese headings, in Shift JIS.
@@ -98,7 +94,6 @@ impl Default for AmazonOptions {
             product_type: "PRODUCT".to_owned(),
             handling_days: None,
             applied_after: Duration::from_millis(50),
-            topic: None,
             failing_marketplace: None,
             has_japanese_reports: false,
             is_secret_expired: false,
@@ -111,8 +106,6 @@ impl Default for AmazonOptions {
 pub struct AmazonFaults {
     /// A change is reported for each item (`OrderItemLevel`) and not for the whole order.
     pub item_level: f64,
-    /// A notification passes [`AmazonOptions::topic`] and has its envelope. Without a topic this has no effect.
-    pub topic: f64,
     /// Amazon ships an order from its own warehouse. The seller's software must ignore it.
     pub amazon_fulfilled: f64,
     /// The reason of a cancellation is one after which Amazon puts the units back on sale, such as a buyer's request.

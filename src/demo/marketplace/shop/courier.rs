@@ -139,7 +139,7 @@ async fn run(inner: &ShopInner, job: &mut WebhookJob) -> bool {
         // Only the first try has a second copy.
         let duplicate = job.duplicate.take();
         let lost = job.fate.chance(job.answer_lost);
-        let Some(message) = compose(inner, job, index, retry + 1) else { return false };
+        let Some(message) = compose(inner, job, retry + 1) else { return false };
         let first =
             attempt(inner, job, &message, Sending { target: index, retry, duplicate: false, lost });
         let accepted = match duplicate {
@@ -159,8 +159,10 @@ async fn run(inner: &ShopInner, job: &mut WebhookJob) -> bool {
 }
 
 /// The request of one try; `None` if the subscription has ended.
-fn compose(inner: &ShopInner, job: &WebhookJob, target: usize, number: u32) -> Option<WireMessage> {
-    let target = pick(&job.targets, target)?;
+fn compose(inner: &ShopInner, job: &WebhookJob, number: u32) -> Option<WireMessage> {
+    if job.targets.is_empty() {
+        return None;
+    }
     let mut guard = inner.lock();
     let ShopState { dialect, book, waiting, subscription, .. } = &mut *guard;
     waiting.remove(&(job.notice.topic, job.notice.subject));
@@ -169,7 +171,7 @@ fn compose(inner: &ShopInner, job: &WebhookJob, target: usize, number: u32) -> O
         None if *subscription == Subscription::Disabled => return None,
         None => None,
     };
-    let try_ = Try { number, target, site: inner.address, now: clock::now_ms(), subscription };
+    let try_ = Try { number, site: inner.address, now: clock::now_ms(), subscription };
     Some(dialect.compose(book, &job.notice, &try_))
 }
 

@@ -206,7 +206,6 @@ impl WebhookDraft {
 pub(crate) struct Try<'a> {
     /// The number of the try; 1 for the first.
     pub(crate) number: u32,
-    pub(crate) target: &'a Uri,
     /// The address of the shop itself.
     pub(crate) site: std::net::SocketAddr,
     pub(crate) now: Millis,

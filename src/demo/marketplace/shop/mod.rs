@@ -68,9 +68,7 @@ pub use book::{
 pub use dialect::WebhookDraft;
 pub use habits::OpenOrder;
 pub use log::{SentWebhook, Stats};
-pub use options::{
-    AnswerRate, SettingManner, ShopFaults, ShopItem, ShopKind, ShopOptions, WalmartAuth,
-};
+pub use options::{AnswerRate, SettingManner, ShopFaults, ShopItem, ShopKind, ShopOptions};
 pub use quotas::{AppliedQuotas, QuotaUse};
 pub use subscriptions::ShopSubscription;
 pub use totals::Totals;

@@ -112,16 +112,6 @@ pub struct AnswerRate {
     pub burst: u32,
 }
 
-/// The proof of origin in Walmart's webhooks. The seller chooses it with the subscription.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum WalmartAuth {
-    /// HTTP Basic: the user is `wm`, the password is [`ShopOptions::secret`].
-    #[default]
-    Basic,
-    /// `WM_SEC.TIMESTAMP` and `WM_SEC.SIGNATURE` with the key [`ShopOptions::secret`].
-    Signature,
-}
-
 /// The options of one shop.
 ///
 /// [`ShopOptions::new`] has a channel without customers or faults. Use it with struct update syntax.
@@ -134,7 +124,7 @@ pub struct ShopOptions {
     /// The address of its API. Port 0 takes a free one.
     pub listen: SocketAddr,
     /// The key of its webhooks' signatures: the app's client secret (Shopify), the hook's secret (`WooCommerce`), the
-    /// password or key (Walmart), or `whsec_` and base64 (generic). eBay signs with a key pair made from the seed. Odoo
+    /// password (Walmart), or `whsec_` and base64 (generic). eBay signs with a key pair made from the seed. Odoo
     /// signs nothing; its secret is in the target's path.
     pub secret: String,
     /// The user of its API: the consumer key (`WooCommerce`) or client id (Shopify, Amazon, eBay, Walmart).
@@ -156,8 +146,6 @@ pub struct ShopOptions {
     pub verification_token: String,
     /// The endpoint that is registered with eBay. The answer to a challenge covers it. `None` means the target.
     pub endpoint: Option<String>,
-    /// The proof of origin in Walmart's webhooks.
-    pub walmart_auth: WalmartAuth,
     /// Walmart sends the newer event `ORDER_UPDATES` instead of one event type for each cause.
     pub walmart_order_updates: bool,
     /// The effect of a shipment on Walmart's quantity.
@@ -259,7 +247,6 @@ impl ShopOptions {
             token_life: None,
             verification_token: "simulated_verification_token_of_a_seller".to_owned(),
             endpoint: None,
-            walmart_auth: WalmartAuth::default(),
             walmart_order_updates: false,
             walmart_shipped: crate::walmart::ShippedUnits::Deducted,
             odoo_version: 19,

@@ -1,7 +1,7 @@
 //! A shop without sockets, tasks or a clock, for a caller that has a network and a time of its own.
 
 use bytes::Bytes;
-use hyper::{Request, Uri};
+use hyper::Request;
 
 use super::{
     ShopOptions,
@@ -34,7 +34,7 @@ impl VirtualShop {
     /// The body of a webhook at its first try.
     pub fn body(&mut self, webhook: &WebhookDraft, now: Millis) -> Bytes {
         let site = (std::net::Ipv4Addr::LOCALHOST, 80).into();
-        let first = Try { number: 1, target: &Uri::default(), site, now, subscription: None };
+        let first = Try { number: 1, site, now, subscription: None };
         self.dialect.compose(&self.book, webhook, &first).body
     }
 

@@ -22,14 +22,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
 
 use crate::{
     clock::{Millis, now_ms, utc_time},
     door::CallRefusal,
     random::name_hash,
     shop::{
-        ShopOptions, WalmartAuth,
+        ShopOptions,
         book::{OrderBook, ShopChange, ShopOrder, ShopOrderLine, ShopOrderStatus},
         call::{Answer, ShopCall, basic},
         dialect::{Dialect, Partial, SendingRules, Try, WebhookDraft, WireMessage, header_map},
@@ -37,8 +36,6 @@ use crate::{
         seller_skus::SkusTold,
         tokens::IssuedTokens,
     },
-    shopify::sign,
-    wire::hex,
 };
 
 pub use inventory::SHIP_NODE;
@@ -189,29 +186,10 @@ impl Dialect for WalmartSeller {
             "payload": notice.data,
         });
         let body = Bytes::from(body.to_string());
-        if let Some((user, password)) =
-            try_.subscription.and_then(|subscription| subscription.secret.split_once(':'))
-        {
-            return WireMessage::json(&[("authorization", &basic(user, password))], body);
-        }
-        let secret = &self.options.secret;
-        match self.options.walmart_auth {
-            WalmartAuth::Basic => {
-                WireMessage::json(&[("authorization", &basic(USER, secret))], body)
-            }
-            WalmartAuth::Signature => {
-                let timestamp = try_.now.div_euclid(1000).to_string();
-                let path = try_.target.path_and_query().map_or("/", |path| path.as_str());
-                let hash = hex(&Sha256::digest(&body));
-                let text = format!("POST\n{path}\n{timestamp}\n{hash}");
-                let headers = [
-                    ("wm_sec.timestamp", timestamp.as_str()),
-                    ("wm_sec.signature", &sign::signature(secret, text.as_bytes())),
-                    ("wm_sec.key_id", "1"),
-                ];
-                WireMessage::json(&headers, body)
-            }
-        }
+        let subscribed =
+            try_.subscription.and_then(|subscription| subscription.secret.split_once(':'));
+        let (user, password) = subscribed.unwrap_or((USER, &self.options.secret));
+        WireMessage::json(&[("authorization", &basic(user, password))], body)
     }
 
     fn quota(&self, call: &ShopCall) -> CallQuota {

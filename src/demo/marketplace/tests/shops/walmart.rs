@@ -3,12 +3,11 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use marketplace::{ShopKind, ShopOptions, SimulatedShop, WalmartAuth, history::WebhookProgress};
+use marketplace::{ShopKind, ShopOptions, SimulatedShop, history::WebhookProgress};
 use serde_json::{Value, json};
 
 use super::support::{
-    Answered, Receiver, Seen, add, busy, call, distinct, hmac_sha256, open, options, settle,
-    sha256_hex, soon, truth,
+    Answered, Receiver, Seen, add, busy, call, distinct, open, options, settle, soon, truth,
 };
 
 fn walmart() -> ShopOptions {
@@ -61,24 +60,6 @@ async fn every_event_shows_the_password() {
     assert_eq!(one[0]["status"], "CANCELLED");
     let all = bodies[2]["payload"]["orderLines"].as_array().unwrap();
     assert!(all.len() == 2 && all.iter().all(|line| line["status"] == "CANCELLED"));
-}
-
-/// A signature that leaves the path or the time out could be used again elsewhere.
-#[tokio::test]
-async fn the_signature_covers_path_time_and_body() {
-    let receiver = Receiver::open(|_, _| 200).await;
-    let walmart_auth = WalmartAuth::Signature;
-    let sender = open(&receiver, ShopOptions { walmart_auth, ..walmart() }).await;
-    sender.set_targets(&[format!("{}?x=1", receiver.url)]).unwrap();
-    sender.sell(&[("MUG", 2)]).unwrap();
-    soon(sender.drained()).await;
-    let seen = receiver.seen().remove(0);
-    let hash = sha256_hex(&seen.body);
-    let time = seen.header("wm_sec.timestamp");
-    let text = format!("POST\n/hooks/north?x=1\n{time}\n{hash}");
-    let wanted = hmac_sha256(sender.options().secret.as_bytes(), text.as_bytes());
-    assert_eq!(seen.header("wm_sec.signature"), STANDARD.encode(wanted));
-    assert!(!seen.headers.contains_key("authorization"));
 }
 
 /// The newer event names its cause in one of two places; a reader must find both.

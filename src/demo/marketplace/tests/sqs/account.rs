@@ -12,10 +12,7 @@ use marketplace::{
 };
 use serde_json::{Value, json};
 
-use super::{
-    sns,
-    support::{call, open, receive, soon},
-};
+use super::support::{call, open, receive, soon};
 
 pub(crate) fn items(count: u32, units: i64) -> Vec<ShopItem> {
     (1..=count).map(|n| ShopItem { sku: format!("SKU-{n}"), listing: n.into(), units }).collect()
@@ -54,9 +51,6 @@ async fn drain(account: &SimulatedShop, queue: &sqs::SimulatedQueue) -> Vec<Valu
 
 /// A notification out of whatever it is wrapped in.
 fn unwrapped(mut body: Value) -> Value {
-    if body["Type"] == "Notification" {
-        body = serde_json::from_str(body["Message"].as_str().unwrap()).unwrap();
-    }
     if body.get("detail").is_some() { body["detail"].take() } else { body }
 }
 
@@ -230,25 +224,6 @@ async fn item_level_messages_carry_one_item_each() {
     assert_eq!(told, expected.map(|(sku, shipped)| (json!(sku), json!(shipped))));
 }
 
-/// The same notification in another envelope is the same notification.
-#[tokio::test]
-async fn a_topic_wraps_what_goes_through_it() {
-    let amazon = AmazonFaults { topic: 1.0, ..AmazonFaults::default() };
-    let faults = ShopFaults { amazon, ..ShopFaults::default() };
-    let mut options = ShopOptions { faults, ..seller() };
-    options.amazon.topic = Some(sns::topic());
-    let (account, queue) = start(options).await;
-    account.sell(&[("SKU-1", 1)]).unwrap();
-    let bodies = drain(&account, &queue).await;
-    assert!(bodies.iter().all(|body| body["Signature"].is_string()), "{bodies:?}");
-    let kinds: Vec<Value> =
-        bodies.into_iter().map(|body| unwrapped(body)["NotificationType"].clone()).collect();
-    assert_eq!(
-        kinds,
-        [NotificationKind::OrderChange.as_str(), NotificationKind::QuantityChange.as_str()]
-    );
-}
-
 /// A copy is a copy, id and all; what is dropped is nowhere in the queue, and the account knows.
 #[tokio::test]
 async fn notifications_are_doubled_delayed_and_dropped() {
@@ -301,7 +276,6 @@ fn ledger(bodies: &[Value]) -> BTreeMap<String, Totals> {
 pub(crate) fn busy() -> ShopOptions {
     let amazon = AmazonFaults {
         item_level: 0.3,
-        topic: 0.3,
         amazon_fulfilled: 0.2,
         cancel_request: 0.2,
         feed: 0.1,
@@ -318,10 +292,7 @@ pub(crate) fn busy() -> ShopOptions {
         amazon,
         ..ShopFaults::default()
     };
-    let mut options =
-        ShopOptions { items: items(20, 30), orders_per_second: 2000.0, faults, ..seller() };
-    options.amazon.topic = Some(sns::topic());
-    options
+    ShopOptions { items: items(20, 30), orders_per_second: 2000.0, faults, ..seller() }
 }
 
 /// Late, doubled, reordered, wrapped and split: what the account says a ledger must hold is what its

@@ -6,5 +6,4 @@ mod listings;
 mod messages;
 mod orders;
 mod signing;
-mod sns;
 mod support;
