@@ -6,6 +6,7 @@
     reason = "clippy knows the tests themselves, and not the functions that they share"
 )]
 
+mod common;
 mod shopify;
 mod shops;
 mod sqs;

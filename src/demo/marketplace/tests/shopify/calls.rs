@@ -53,13 +53,13 @@ async fn wrong_doors_answer_with_a_status() {
     let body = json!({"query": READ}).to_string();
     let token = store.options().api_secret.clone();
     let url = admin_url(&store);
-    assert_eq!(send(&url, "shpat_wrong", body.clone()).await.unwrap().status, 401);
+    assert_eq!(send(&url, "shpat_wrong", &body).await.unwrap().status, 401);
     let other = url.replace("2026-04", "2024-01");
-    assert_eq!(send(&other, &token, body).await.unwrap().status, 404);
-    assert_eq!(send(&url, &token, "not a call".to_owned()).await.unwrap().status, 400);
+    assert_eq!(send(&other, &token, &body).await.unwrap().status, 404);
+    assert_eq!(send(&url, &token, "not a call").await.unwrap().status, 400);
     let huge = "x".repeat(2 * 1024 * 1024);
     // The connection may break before the answer is read, since the rest of the body is not taken.
-    assert!(send(&url, &token, huge).await.map_or(413, |response| response.status) == 413);
+    assert!(send(&url, &token, &huge).await.map_or(413, |response| response.status) == 413);
     assert_eq!(store.stats().unauthorized, 1);
 }
 

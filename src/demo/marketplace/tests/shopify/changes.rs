@@ -7,14 +7,12 @@ use marketplace::{
 };
 use serde_json::{Value, json};
 
-use super::support::{Receiver, Seen, books, open, options, push, row, soon};
+use super::support::{books, options, push, row, subscribed};
+use crate::common::{Receiver, Seen, distinct, soon};
 
 /// A store that is subscribed to everything, and the one who listens.
-async fn subscribed() -> (SimulatedShop, Receiver) {
-    let receiver = Receiver::open(|_| 200).await;
-    let targets = vec![receiver.url.clone()];
-    let store = open(ShopOptions { targets, topics: WebhookTopic::ALL.into(), ..options() }).await;
-    (store, receiver)
+async fn subscribed_to_all() -> (SimulatedShop, Receiver) {
+    subscribed(ShopOptions { topics: WebhookTopic::ALL.into(), ..options() }).await
 }
 
 /// What `action` makes the store tell, by topic and then by item.
@@ -40,7 +38,7 @@ fn topics(seen: &[Seen]) -> Vec<&str> {
 /// One action under several event ids could not be correlated; several deliveries under one webhook id
 /// would be taken for one.
 fn assert_one_event(seen: &[Seen]) {
-    let distinct = |name: &str| seen.iter().map(|s| s.header(name)).collect::<BTreeSet<_>>().len();
+    let distinct = |name: &str| distinct(seen.iter().map(|seen| seen.header(name)));
     assert_eq!((distinct("x-shopify-event-id"), distinct("x-shopify-webhook-id")), (1, seen.len()));
 }
 
@@ -51,8 +49,7 @@ fn expected(committed: i64, returned: i64, fulfilled: i64) -> Expected {
 /// Who subscribed to three topics must not hear of nine.
 #[tokio::test]
 async fn only_what_is_subscribed_is_told() {
-    let receiver = Receiver::open(|_| 200).await;
-    let store = open(ShopOptions { targets: vec![receiver.url.clone()], ..options() }).await;
+    let (store, receiver) = subscribed(options()).await;
     let order = store.sell_one("MUG", 3).unwrap();
     store.ship_part(order, &[("MUG", 1)]).unwrap();
     store.take_out(order, "MUG", 1).unwrap();
@@ -67,7 +64,7 @@ async fn only_what_is_subscribed_is_told() {
 /// Two images of one order under one time cannot be told apart, and the older may win.
 #[tokio::test]
 async fn updated_at_grows_with_every_change() {
-    let (store, receiver) = subscribed().await;
+    let (store, receiver) = subscribed_to_all().await;
     let order = store.sell(&[("MUG", 4), ("TEE", 2)]).unwrap();
     store.take_out(order, "MUG", 1).unwrap();
     store.add_line(order, "TEE", 1).unwrap();
@@ -89,7 +86,7 @@ async fn updated_at_grows_with_every_change() {
 /// Only the refund of an edit says that its units were restocked.
 #[tokio::test]
 async fn an_edit_takes_units_out_by_a_refund() {
-    let (store, receiver) = subscribed().await;
+    let (store, receiver) = subscribed_to_all().await;
     let order = store.sell(&[("MUG", 5), ("TEE", 1)]).unwrap();
     store.reduce(order, "MUG", 1, true).unwrap();
     soon(store.drained()).await;
@@ -118,7 +115,7 @@ async fn an_edit_takes_units_out_by_a_refund() {
 /// A line that an edit adds is sold like any other, and belongs to no order of its own.
 #[tokio::test]
 async fn an_edit_adds_a_line() {
-    let (store, receiver) = subscribed().await;
+    let (store, receiver) = subscribed_to_all().await;
     let order = store.sell_one("MUG", 1).unwrap();
     soon(store.drained()).await;
     let seen = told(&store, &receiver, || store.add_line(order, "TEE", 2).unwrap()).await;
@@ -142,7 +139,7 @@ async fn an_edit_adds_a_line() {
 /// A shipment moves no level; what comes back afterwards is a return, and what was never shipped is not.
 #[tokio::test]
 async fn an_order_ships_in_parts_and_comes_back() {
-    let (store, receiver) = subscribed().await;
+    let (store, receiver) = subscribed_to_all().await;
     let order = store.sell(&[("MUG", 3), ("TEE", 1)]).unwrap();
     soon(store.drained()).await;
     let part = told(&store, &receiver, || store.ship_part(order, &[("MUG", 2)]).unwrap()).await;
@@ -191,7 +188,7 @@ async fn an_order_ships_in_parts_and_comes_back() {
 /// shown, and each is told: whoever pushes must know its own echo.
 #[tokio::test]
 async fn every_change_of_a_level_is_told() {
-    let (store, receiver) = subscribed().await;
+    let (store, receiver) = subscribed_to_all().await;
     let mut order = 0;
     let sale =
         told(&store, &receiver, || order = store.sell(&[("MUG", 4), ("TEE", 1)]).unwrap()).await;
@@ -224,7 +221,7 @@ async fn every_change_of_a_level_is_told() {
 /// that sets what is shown already has no echo.
 #[tokio::test]
 async fn a_push_has_an_echo() {
-    let (store, receiver) = subscribed().await;
+    let (store, receiver) = subscribed_to_all().await;
     push(&store, "k1", &[row(1, 7, 10), row(2, 0, 5)]).await;
     soon(store.drained()).await;
     let mut echo = receiver.seen();
@@ -245,7 +242,7 @@ async fn a_push_has_an_echo() {
 /// A shipment that names a line twice reads as two shipments of it, or as the last one alone.
 #[tokio::test]
 async fn a_shipment_names_a_line_once() {
-    let (store, receiver) = subscribed().await;
+    let (store, receiver) = subscribed_to_all().await;
     let order = store.sell_one("MUG", 4).unwrap();
     store.ship_part(order, &[("MUG", 1), ("MUG", 2)]).unwrap();
     soon(store.drained()).await;

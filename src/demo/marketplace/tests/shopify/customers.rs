@@ -1,18 +1,15 @@
 //! Random customers: what they buy, and what is oversold.
 
-use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop, Warehouse};
+use marketplace::{ShopKind, ShopOptions, SimulatedShop, Warehouse};
 
-use super::support::{item, open, options, soon};
-
-fn many_items() -> Vec<ShopItem> {
-    (1..=20_u8).map(|n| item(&format!("SKU-{n}"), n.into(), 30)).collect()
-}
+use super::support::{item, many_items, open, options};
+use crate::common::soon;
 
 /// A store that sells below zero would make oversells that no sync could prevent.
 #[tokio::test]
 async fn customers_buy_only_what_is_shown() {
     let store =
-        open(ShopOptions { items: many_items(), orders_per_second: 50_000.0, ..options() }).await;
+        open(ShopOptions { items: many_items(30), orders_per_second: 50_000.0, ..options() }).await;
     soon(async {
         while store.shown().values().any(|available| *available > 0) {
             tokio::task::yield_now().await;
@@ -57,7 +54,7 @@ async fn the_warehouse_names_what_was_oversold() {
 #[tokio::test]
 async fn the_same_seed_brings_the_same_customers() {
     let run = async |seed: u64| {
-        let items = many_items();
+        let items = many_items(30);
         let store =
             open(ShopOptions { items, seed, orders_per_second: 20_000.0, ..options() }).await;
         soon(store.wait_until(|stats| stats.orders >= 50)).await;

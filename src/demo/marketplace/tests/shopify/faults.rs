@@ -6,7 +6,8 @@ use std::time::Duration;
 use marketplace::{Outage, ShopFaults, ShopOptions};
 use tokio::time::{Instant, timeout};
 
-use super::support::{call, input, mutation, open, options, push, row, soon};
+use super::support::{call, input, mutation, open, options, push, row};
+use crate::common::soon;
 
 /// The worst case of a push: it was carried out, and nobody says so. The same key must find that out.
 #[tokio::test]

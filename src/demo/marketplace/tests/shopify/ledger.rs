@@ -3,15 +3,15 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use marketplace::{
-    Costs, ShopFaults, ShopItem, ShopOptions, SimulatedShop, history::Expected,
-    shopify::sign::WebhookTopic,
+    Costs, ShopFaults, ShopOptions, SimulatedShop, history::Expected, shopify::sign::WebhookTopic,
 };
 use serde_json::Value;
 
 use super::{
     orders::every_order,
-    support::{Receiver, Seen, books, item, open, options, soon},
+    support::{books, many_items, open, options, receiver},
 };
+use crate::common::{Receiver, Seen, soon};
 
 /// By line: its SKU, and what is wanted.
 type Lines = BTreeMap<u64, (String, i64)>;
@@ -132,10 +132,6 @@ fn line_of(line: &Value) -> u64 {
     line.get("line_item_id").map_or_else(|| id(&line["lineItem"]["id"]), id)
 }
 
-fn many_items() -> Vec<ShopItem> {
-    (1..=20_u8).map(|n| item(&format!("SKU-{n}"), n.into(), 60)).collect()
-}
-
 /// What moved; the rest is zero on both sides.
 fn moved(mut books: BTreeMap<String, Expected>) -> BTreeMap<String, Expected> {
     books.retain(|_, sku| *sku != Expected::default());
@@ -156,7 +152,7 @@ async fn busy(receiver: &Receiver, drop: f64) -> SimulatedShop {
         ..ShopFaults::default()
     };
     let store = open(ShopOptions {
-        items: many_items(),
+        items: many_items(60),
         targets: vec![receiver.url.clone()],
         topics: WebhookTopic::ALL.into(),
         faults,
@@ -176,7 +172,7 @@ async fn busy(receiver: &Receiver, drop: f64) -> SimulatedShop {
 /// store says a ledger must hold is what its webhooks add up to.
 #[tokio::test]
 async fn the_expected_books_are_what_was_told() {
-    let receiver = Receiver::open(|nth| if nth % 3 == 0 { 500 } else { 200 }).await;
+    let receiver = receiver(|nth| if nth % 3 == 0 { 500 } else { 200 }).await;
     let store = busy(&receiver, 0.0).await;
     let stats = store.stats();
     assert!(stats.cancellations > 0 && stats.reductions > 0, "{stats:?}");
@@ -189,7 +185,7 @@ async fn the_expected_books_are_what_was_told() {
 /// Of what was never told, the orders query tells everything.
 #[tokio::test]
 async fn the_expected_books_are_what_can_be_asked() {
-    let receiver = Receiver::open(|_| 200).await;
+    let receiver = receiver(|_| 200).await;
     let store = busy(&receiver, 0.5).await;
     let stats = store.stats();
     let mut asked = Ledger::default();
@@ -205,7 +201,7 @@ async fn the_expected_books_are_what_can_be_asked() {
 /// The store's truth must agree with itself: units do not appear or vanish by an edit or a shipment.
 #[tokio::test]
 async fn the_books_add_up_to_what_is_shown() {
-    let receiver = Receiver::open(|_| 200).await;
+    let receiver = receiver(|_| 200).await;
     let store = busy(&receiver, 0.0).await;
     let warehouse = store.options().warehouse.clone().unwrap();
     for (sku, expected) in books(&store) {

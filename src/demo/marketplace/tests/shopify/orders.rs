@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use marketplace::{Costs, ShopFaults, ShopOptions, SimulatedShop};
 use serde_json::{Value, json};
 
-use super::support::{Receiver, call, item, item_gid, open, options, soon};
+use super::support::{call, item, item_gid, open, options, subscribed};
+use crate::common::soon;
 
 /// The documents that a poller sends.
 const ORDER: &str = "query Order($id: ID!) { order(id: $id) { id updatedAt test \
@@ -268,10 +269,8 @@ async fn a_query_costs_what_it_returns_and_needs_what_it_may() {
 /// A webhook that is never sent leaves the order to be found by asking, and only so.
 #[tokio::test]
 async fn a_dropped_webhook_is_found_by_asking() {
-    let receiver = Receiver::open(|_| 200).await;
     let faults = ShopFaults { drop: 1.0, ..ShopFaults::default() };
-    let store =
-        open(ShopOptions { targets: vec![receiver.url.clone()], faults, ..options() }).await;
+    let (store, receiver) = subscribed(ShopOptions { faults, ..options() }).await;
     let lost = store.sell_one("MUG", 2).unwrap();
     store.set_faults(ShopFaults::default());
     let told = store.sell_one("MUG", 1).unwrap();

@@ -3,7 +3,8 @@
 use marketplace::{Costs, ShopOptions};
 use serde_json::{Value, json};
 
-use super::support::{call, input, mutation, open, options, push, row, soon};
+use super::support::{call, input, mutation, open, options, push, row};
+use crate::common::soon;
 
 /// A right push that is not taken, or taken and not remembered, makes every later comparison stale.
 #[tokio::test]

@@ -7,22 +7,9 @@ use marketplace::{
     shopify::{payload::OrderPayload, sign},
 };
 use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
 
-use super::support::{Receiver, Seen, books, open, options, soon};
-
-/// HMAC-SHA256 written out by its definition, so that the library that signs does not judge itself.
-fn hmac_sha256(key: &[u8], message: &[u8]) -> Vec<u8> {
-    let mut block = [0_u8; 64];
-    if key.len() > 64 {
-        block[..32].copy_from_slice(&Sha256::digest(key));
-    } else {
-        block[..key.len()].copy_from_slice(key);
-    }
-    let pad = |with: u8| block.map(|byte| byte ^ with).to_vec();
-    let inner = Sha256::digest([pad(0x36), message.to_vec()].concat());
-    Sha256::digest([pad(0x5c), inner.to_vec()].concat()).to_vec()
-}
+use super::support::{books, open, options, receiver, subscribed};
+use crate::common::{Seen, hmac_sha256, refusing_url, soon};
 
 fn verify(seen: &Seen, secret: &str) {
     let signature = STANDARD.decode(seen.header("x-shopify-hmac-sha256")).unwrap();
@@ -34,9 +21,7 @@ fn verify(seen: &Seen, secret: &str) {
 async fn every_webhook_is_signed_over_its_bytes() {
     // The secret looks like hex, and must not be taken for it.
     let secret = "0123456789abcdef0123456789abcdef";
-    let receiver = Receiver::open(|_| 200).await;
-    let targets = vec![receiver.url.clone()];
-    let store = open(ShopOptions { targets, secret: secret.into(), ..options() }).await;
+    let (store, receiver) = subscribed(ShopOptions { secret: secret.into(), ..options() }).await;
     let order = store.sell(&[("MUG", 2), ("TEE", 1)]).unwrap();
     store.cancel(order).unwrap();
     soon(store.drained()).await;
@@ -56,10 +41,10 @@ async fn every_webhook_is_signed_over_its_bytes() {
 /// A reader written against the real shape must find all it needs, in the real types.
 #[tokio::test]
 async fn an_order_has_the_real_shape() {
-    let receiver = Receiver::open(|_| 200).await;
-    let store = open(ShopOptions { targets: vec![receiver.url.clone()], ..options() }).await;
+    let (store, receiver) = subscribed(options()).await;
     let order = store.sell_one("MUG", 2).unwrap();
-    let seen = receiver.after(1).await.remove(0);
+    soon(store.drained()).await;
+    let seen = receiver.seen().remove(0);
     for (name, value) in [
         ("content-type", "application/json"),
         ("x-shopify-topic", "orders/create"),
@@ -94,8 +79,7 @@ async fn an_order_has_the_real_shape() {
 /// come back twice.
 #[tokio::test]
 async fn a_cancellation_tells_one_refund_in_two_webhooks() {
-    let receiver = Receiver::open(|_| 200).await;
-    let store = open(ShopOptions { targets: vec![receiver.url.clone()], ..options() }).await;
+    let (store, receiver) = subscribed(options()).await;
     let order = store.sell_one("MUG", 3).unwrap();
     store.reduce(order, "MUG", 1, false).unwrap();
     soon(store.drained()).await;
@@ -131,8 +115,8 @@ async fn a_cancellation_tells_one_refund_in_two_webhooks() {
 /// A retry that looks new to its receiver is a second sale.
 #[tokio::test]
 async fn a_retry_is_the_same_webhook_at_the_next_target() {
-    let first = Receiver::open(|_| 500).await;
-    let second = Receiver::open(|nth| if nth == 0 { 302 } else { 201 }).await;
+    let first = receiver(|_| 500).await;
+    let second = receiver(|nth| if nth == 0 { 302 } else { 201 }).await;
     let targets = vec![first.url.clone(), second.url.clone()];
     let store = open(ShopOptions { targets, ..options() }).await;
     store.sell_one("MUG", 1).unwrap();
@@ -159,7 +143,7 @@ async fn a_retry_is_the_same_webhook_at_the_next_target() {
 /// A sender that never gives up, or counts what it gave up as told, hides a lost sale.
 #[tokio::test]
 async fn after_eight_retries_it_is_given_up() {
-    let receiver = Receiver::open(|_| 503).await;
+    let receiver = receiver(|_| 503).await;
     let store = open(ShopOptions { targets: vec![receiver.url.clone()], ..options() }).await;
     store.sell_one("MUG", 1).unwrap();
     soon(store.drained()).await;
@@ -171,10 +155,8 @@ async fn after_eight_retries_it_is_given_up() {
 /// A target that nobody listens at fails like any other, and the next one is tried.
 #[tokio::test]
 async fn a_refused_connection_goes_to_the_next_target() {
-    let closed = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let nobody = format!("http://{}/", closed.local_addr().unwrap());
-    drop(closed);
-    let receiver = Receiver::open(|_| 200).await;
+    let (nobody, _socket) = refusing_url();
+    let receiver = receiver(|_| 200).await;
     let targets = vec![nobody, receiver.url.clone()];
     let store = open(ShopOptions { targets, ..options() }).await;
     store.sell_one("MUG", 1).unwrap();
@@ -189,7 +171,7 @@ async fn a_refused_connection_goes_to_the_next_target() {
 async fn silence_is_a_failure_after_five_seconds() {
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/", silent.local_addr().unwrap());
-    let receiver = Receiver::open(|_| 200).await;
+    let receiver = receiver(|_| 200).await;
     let store = open(ShopOptions { targets: vec![url, receiver.url.clone()], ..options() }).await;
     store.sell_one("MUG", 1).unwrap();
     soon(store.drained()).await;
@@ -202,10 +184,8 @@ async fn silence_is_a_failure_after_five_seconds() {
 /// Two at once under one id are one delivery.
 #[tokio::test]
 async fn a_duplicate_has_the_same_id() {
-    let receiver = Receiver::open(|_| 200).await;
     let faults = ShopFaults { duplicate: 1.0, ..ShopFaults::default() };
-    let store =
-        open(ShopOptions { targets: vec![receiver.url.clone()], faults, ..options() }).await;
+    let (store, receiver) = subscribed(ShopOptions { faults, ..options() }).await;
     store.sell_one("MUG", 1).unwrap();
     soon(store.drained()).await;
     let seen = receiver.seen();
@@ -218,7 +198,7 @@ async fn a_duplicate_has_the_same_id() {
 /// Without a subscription nothing is told; with one, only what happens from then on.
 #[tokio::test]
 async fn targets_can_come_later() {
-    let receiver = Receiver::open(|_| 200).await;
+    let receiver = receiver(|_| 200).await;
     let store = open(options()).await;
     store.sell_one("MUG", 1).unwrap();
     soon(store.drained()).await;
@@ -226,7 +206,7 @@ async fn targets_can_come_later() {
     store.sell_one("MUG", 1).unwrap();
     soon(store.drained()).await;
     assert_eq!(receiver.seen().len(), 1);
-    assert!(store.set_targets(&["ftp://127.0.0.1/".to_owned()]).is_err());
+    assert!(store.set_targets(&[receiver.url.replace("http:", "ftp:")]).is_err());
     assert!(store.set_targets(&["/no/host".to_owned()]).is_err());
 }
 

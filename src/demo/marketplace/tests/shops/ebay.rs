@@ -9,11 +9,10 @@ use ring::{
     signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey},
 };
 use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
 
-use super::support::{
-    Answered, Receiver, Reply, Seen, add, busy, call, distinct, open, options, settle, sha256_hex,
-    soon, truth,
-};
+use super::support::{add, busy, open, options, settle, truth};
+use crate::common::{Answered, Receiver, Reply, Seen, basic, call, distinct, soon, start};
 
 const TOKEN: &str = "simulated_verification_token_of_a_seller";
 
@@ -25,7 +24,8 @@ fn ebay() -> ShopOptions {
 fn challenge(seen: &Seen) -> Option<Reply> {
     let (path, code) = seen.path.split_once("?challenge_code=")?;
     let endpoint = format!("http://{}{path}", seen.header("host"));
-    let hex = sha256_hex(format!("{code}{TOKEN}{endpoint}").as_bytes());
+    let hash = Sha256::digest(format!("{code}{TOKEN}{endpoint}"));
+    let hex = hash.iter().fold(String::new(), |text, byte| format!("{text}{byte:02x}"));
     Some(Reply(200, json!({"challengeResponse": hex}).to_string()))
 }
 
@@ -39,8 +39,7 @@ fn notifications(receiver: &Receiver) -> Vec<Seen> {
 }
 
 async fn token(sender: &SimulatedShop, form: &str) -> Answered {
-    let ShopOptions { api_id, api_secret, .. } = sender.options();
-    let user = format!("Basic {}", STANDARD.encode(format!("{api_id}:{api_secret}")));
+    let user = basic(sender);
     let url = format!("{}/identity/v1/oauth2/token", sender.url());
     call("POST", &url, &[("Authorization", &user)], form).await.unwrap()
 }
@@ -124,7 +123,7 @@ async fn nothing_is_sent_before_the_challenge_is_met() {
     });
     let receiver = receiver.await;
     let targets = vec![receiver.url.clone()];
-    let sender = SimulatedShop::start(ShopOptions { targets, ..ebay() }).await.unwrap();
+    let sender = start(ShopOptions { targets, ..ebay() }).await;
     sender.sell(&[("MUG", 1)]).unwrap();
     soon(sender.subscribed()).await;
     sender.sell(&[("MUG", 1)]).unwrap();
@@ -157,7 +156,7 @@ async fn each_try_counts_and_is_signed_anew() {
 #[tokio::test]
 async fn tokens_expire_and_open_one_door() {
     let short = Some(Duration::from_millis(1500));
-    let sender = SimulatedShop::start(ShopOptions { token_life: short, ..ebay() }).await.unwrap();
+    let sender = start(ShopOptions { token_life: short, ..ebay() }).await;
     let orders = format!("{}/sell/fulfillment/v1/order", sender.url());
     assert_eq!(get(&orders, "Bearer x").await.status, 401);
     assert_eq!(get(&orders, &application(&sender).await).await.status, 403);
@@ -210,7 +209,7 @@ async fn the_api_adds_up_to_what_is_expected() {
 /// A filter that is ignored would make each poll read everything, and nobody would notice.
 #[tokio::test]
 async fn the_api_filters_and_refuses() {
-    let sender = SimulatedShop::start(ebay()).await.unwrap();
+    let sender = start(ebay()).await;
     let order = sender.sell(&[("MUG", 1)]).unwrap();
     sender.cancel(order).unwrap();
     let (bearer, base) = (seller(&sender).await, sender.url());

@@ -4,7 +4,8 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use marketplace::{MoveKind, ShopKind, ShopOptions, Subscription, history::WebhookProgress};
 use serde_json::json;
 
-use super::support::{Receiver, Seen, distinct, hmac_sha256, open, options, soon};
+use super::support::{open, options, subscribed};
+use crate::common::{Receiver, Seen, distinct, hmac_sha256, soon};
 
 fn verify(seen: &Seen, secret: &str) {
     let key = STANDARD.decode(secret.strip_prefix("whsec_").unwrap()).unwrap();
@@ -17,8 +18,7 @@ fn verify(seen: &Seen, secret: &str) {
 /// A signature over anything else is refused by every receiver.
 #[tokio::test]
 async fn every_webhook_is_signed_with_its_id_and_time() {
-    let receiver = Receiver::open(|_, _| 200).await;
-    let sender = open(&receiver, options(ShopKind::Generic)).await;
+    let (sender, receiver) = subscribed(options(ShopKind::Generic)).await;
     let order = sender.sell(&[("MUG", 2)]).unwrap();
     sender.reduce(order, "MUG", 1, true).unwrap();
     sender.ship(order).unwrap();

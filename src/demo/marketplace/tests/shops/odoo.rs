@@ -10,9 +10,8 @@ use marketplace::{
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
-use super::support::{
-    Answered, Receiver, Seen, add, busy, call, open, options, settle, soon, truth,
-};
+use super::support::{add, busy, open, options, settle, subscribed, truth};
+use crate::common::{Answered, Receiver, call, soon, start};
 
 fn odoo() -> ShopOptions {
     options(ShopKind::Odoo)
@@ -43,8 +42,7 @@ fn bodies(receiver: &Receiver, model: &str) -> Vec<Value> {
 /// A reader written against the real shape must find all it needs, in the real types.
 #[tokio::test]
 async fn records_are_posted_with_sorted_keys_and_bare_ids() {
-    let receiver = Receiver::open(|_, _| 200).await;
-    let sender = open(&receiver, odoo()).await;
+    let (sender, receiver) = subscribed(odoo()).await;
     let order = sender.sell(&[("MUG", 2)]).unwrap();
     sender.ship(order).unwrap();
     let other = sender.sell(&[("TEE", 1)]).unwrap();
@@ -96,7 +94,7 @@ async fn nothing_is_sent_twice_and_nobody_is_waited_for() {
 /// Moves that do not add up to the shelves would be blamed on whoever reads them.
 #[tokio::test]
 async fn moves_add_up_to_quants() {
-    let sender = SimulatedShop::start(odoo()).await.unwrap();
+    let sender = start(odoo()).await;
     let order = sender.sell(&[("MUG", 3), ("TEE", 1)]).unwrap();
     sender.sell(&[("MUG", 2)]).unwrap();
     sender.ship(order).unwrap();
@@ -140,9 +138,8 @@ async fn moves_add_up_to_quants() {
 /// What was dropped must be found by polling, or stock is lost.
 #[tokio::test]
 async fn the_api_adds_up_to_what_is_expected() {
-    let receiver = Receiver::open(|_, _| 200).await;
-    let sender =
-        open(&receiver, ShopOptions { moves_per_second: 200.0, ..busy(ShopKind::Odoo) }).await;
+    let (sender, _receiver) =
+        subscribed(ShopOptions { moves_per_second: 200.0, ..busy(ShopKind::Odoo) }).await;
     soon(sender.wait_until(|stats| stats.moves > 20)).await;
     settle(&sender, false).await;
     let (mut sums, mut last) = (BTreeMap::new(), 0);
@@ -174,7 +171,7 @@ async fn the_api_adds_up_to_what_is_expected() {
 /// A domain that is read wrongly, or ignored, would be blamed on the poller.
 #[tokio::test]
 async fn the_api_searches_and_refuses() {
-    let sender = SimulatedShop::start(odoo()).await.unwrap();
+    let sender = start(odoo()).await;
     let first = sender.sell(&[("MUG", 1)]).unwrap();
     let second = sender.sell(&[("TEE", 1)]).unwrap();
     sender.cancel(first).unwrap();
@@ -228,10 +225,10 @@ async fn the_api_searches_and_refuses() {
 /// A closed channel that goes on sending, or that never ends, would hang the demo.
 #[tokio::test]
 async fn it_shuts_down_while_it_is_busy() {
-    let receiver = Receiver::open(|_, _: &Seen| 200).await;
     let faults =
         ShopFaults { delay: 1.0, delay_max: Duration::from_secs(600), ..ShopFaults::default() };
-    let sender = open(&receiver, ShopOptions { faults, orders_per_second: 100.0, ..odoo() }).await;
+    let (sender, _receiver) =
+        subscribed(ShopOptions { faults, orders_per_second: 100.0, ..odoo() }).await;
     soon(sender.wait_until(|stats| stats.orders >= 3)).await;
     assert!(!sender.is_idle());
     soon(sender.shutdown()).await;

@@ -3,11 +3,12 @@
 use marketplace::{ShopKind, ShopOptions, SimulatedShop};
 use serde_json::{Value, json};
 
-use super::support::{call, options};
+use super::support::options;
+use crate::common::{self, call};
 
 async fn start(version: u16) -> SimulatedShop {
     let options = ShopOptions { odoo_version: version, ..options(ShopKind::Odoo) };
-    SimulatedShop::start(options).await.unwrap()
+    common::start(options).await
 }
 
 async fn rpc(sender: &SimulatedShop, service: &str, method: &str, args: Value) -> Value {

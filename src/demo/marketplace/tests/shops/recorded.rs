@@ -7,12 +7,12 @@
 
 use std::collections::BTreeSet;
 
-use base64::{Engine, engine::general_purpose::STANDARD};
 use marketplace::{MoveKind, ShopItem, ShopKind, ShopOptions, SimulatedShop, odoo};
 use serde_json::{Value, json};
 
 use super::forms::{forms, strange};
-use super::support::{Receiver, call, open, options, soon};
+use super::support::{options, subscribed};
+use crate::common::{basic, call, soon, start};
 
 /// A database with the products, the stock and the order of the recorded one.
 struct Replayed {
@@ -28,7 +28,7 @@ impl Replayed {
         let item = |sku: &str, listing, units| ShopItem { sku: sku.to_owned(), listing, units };
         let items = vec![item("MUG-01", 1, 10), item("TEE-M", 2, 10), item("EGG-DZ", 3, 10)];
         let options = ShopOptions { odoo_version: version, items, ..options(ShopKind::Odoo) };
-        let shop = SimulatedShop::start(options).await.unwrap();
+        let shop = start(options).await;
         Self { shop, order: 0, lines: json!([]), counted: json!([]) }
     }
 
@@ -169,8 +169,7 @@ async fn odoo_19_answers_as_recorded() {
 async fn woocommerce_tells_what_the_real_one_tells() {
     let real: Value = serde_json::from_str(include_str!("recorded/woocommerce-11.json")).unwrap();
     let real = |name: &str| forms(real[name].as_array().unwrap());
-    let receiver = Receiver::open(|_, _| 200).await;
-    let shop = open(&receiver, options(ShopKind::WooCommerce)).await;
+    let (shop, receiver) = subscribed(options(ShopKind::WooCommerce)).await;
     let shipped = shop.sell(&[("MUG", 2), ("TEE", 1)]).unwrap();
     let cancelled = shop.sell(&[("MUG", 1)]).unwrap();
     soon(shop.drained()).await;
@@ -183,8 +182,7 @@ async fn woocommerce_tells_what_the_real_one_tells() {
     assert_eq!(orders.len(), 4);
     assert_eq!(strange(&forms(&orders), &real("orders")), Vec::<String>::new());
 
-    let ShopOptions { api_id, api_secret, .. } = shop.options();
-    let user = format!("Basic {}", STANDARD.encode(format!("{api_id}:{api_secret}")));
+    let user = basic(&shop);
     let url = format!("{}/wp-json/wc/v3/products", shop.url());
     let headers = [("Authorization", user.as_str())];
     let shown = call("GET", &format!("{url}?include=93"), &headers, "").await.unwrap().body;

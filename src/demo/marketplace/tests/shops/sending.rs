@@ -6,16 +6,14 @@ use marketplace::{
     ShopError, ShopFaults, ShopKind, ShopOptions, SimulatedShop, history::WebhookProgress,
 };
 
-use super::support::{Receiver, call, distinct, open, options, soon};
+use super::support::{open, options, subscribed};
+use crate::common::{Receiver, call, distinct, refusing_url, soon, start};
 
 /// A channel that sells what it does not show would make every ledger look wrong.
 #[tokio::test]
 async fn nothing_is_sold_beyond_the_allotment() {
-    let sender = SimulatedShop::start(ShopOptions {
-        orders_per_second: 500.0,
-        ..options(ShopKind::Generic)
-    });
-    let sender = sender.await.unwrap();
+    let sender =
+        start(ShopOptions { orders_per_second: 500.0, ..options(ShopKind::Generic) }).await;
     soon(sender.wait_until(|stats| stats.units_sold == 15)).await;
     assert_eq!((sender.available("MUG"), sender.available("TEE")), (Some(0), Some(0)));
     assert!(matches!(sender.sell(&[("MUG", 1)]), Err(ShopError::OutOfStock { .. })));
@@ -28,7 +26,7 @@ async fn nothing_is_sold_beyond_the_allotment() {
 /// A cancelled or reduced order whose units do not come back would leak stock.
 #[tokio::test]
 async fn what_is_taken_back_is_shown_again() {
-    let sender = SimulatedShop::start(options(ShopKind::WooCommerce)).await.unwrap();
+    let sender = start(options(ShopKind::WooCommerce)).await;
     let order = sender.sell(&[("MUG", 4), ("TEE", 2)]).unwrap();
     sender.reduce(order, "MUG", 1, true).unwrap();
     sender.reduce(order, "TEE", 1, false).unwrap();
@@ -90,10 +88,9 @@ async fn the_same_seed_goes_wrong_in_the_same_way() {
 /// A sender whose webhooks never overtake each other tests nothing of their order.
 #[tokio::test]
 async fn delays_change_the_order_of_arrival() {
-    let receiver = Receiver::open(|_, _| 200).await;
     let faults =
         ShopFaults { delay: 0.5, delay_max: Duration::from_millis(100), ..ShopFaults::default() };
-    let sender = open(&receiver, ShopOptions { faults, ..options(ShopKind::Generic) }).await;
+    let (sender, receiver) = subscribed(ShopOptions { faults, ..options(ShopKind::Generic) }).await;
     for _ in 0..10 {
         sender.sell(&[("MUG", 1)]).unwrap();
     }
@@ -121,9 +118,8 @@ async fn a_retry_goes_to_the_next_target() {
 /// An answer that is lost after the webhook was taken is what makes a sender repeat itself.
 #[tokio::test]
 async fn a_lost_answer_makes_a_repetition() {
-    let receiver = Receiver::open(|_, _| 200).await;
     let faults = ShopFaults { answer_lost: 1.0, ..ShopFaults::default() };
-    let sender = open(&receiver, ShopOptions { faults, ..options(ShopKind::Walmart) }).await;
+    let (sender, receiver) = subscribed(ShopOptions { faults, ..options(ShopKind::Walmart) }).await;
     sender.sell(&[("MUG", 1)]).unwrap();
     soon(sender.drained()).await;
     let stats = sender.stats();
@@ -136,9 +132,7 @@ async fn a_lost_answer_makes_a_repetition() {
 #[tokio::test]
 async fn calls_of_the_api_fail_on_order() {
     let broken = ShopFaults { api_error: 1.0, ..ShopFaults::default() };
-    let sender =
-        SimulatedShop::start(ShopOptions { faults: broken, ..options(ShopKind::WooCommerce) });
-    let sender = sender.await.unwrap();
+    let sender = start(ShopOptions { faults: broken, ..options(ShopKind::WooCommerce) }).await;
     let refused = call("GET", &sender.url(), &[], "").await.unwrap();
     assert_eq!((refused.status, &refused.headers["retry-after"]), (503, &"1".parse().unwrap()));
     sender.set_faults(ShopFaults { api_answer_lost: 1.0, ..ShopFaults::default() });
@@ -151,9 +145,8 @@ async fn calls_of_the_api_fail_on_order() {
 /// Memory that grows with every webhook ends a long demo.
 #[tokio::test]
 async fn the_oldest_webhooks_are_forgotten() {
-    let receiver = Receiver::open(|_, _| 200).await;
-    let sender =
-        open(&receiver, ShopOptions { webhooks_kept_max: 3, ..options(ShopKind::Generic) }).await;
+    let (sender, _receiver) =
+        subscribed(ShopOptions { webhooks_kept_max: 3, ..options(ShopKind::Generic) }).await;
     let orders: Vec<_> = (0..3).map(|_| sender.sell(&[("MUG", 1)]).unwrap()).collect();
     soon(sender.drained()).await;
     let kept = sender.webhooks();
@@ -174,7 +167,8 @@ async fn options_that_make_no_sense_are_refused() {
         let refused = SimulatedShop::start(wrong).await.err().unwrap();
         assert!(matches!(refused, ShopError::Options { field: f, .. } if f == field), "{refused}");
     }
-    let targets = vec!["https://node.example/hooks".to_owned()];
+    let (url, _socket) = refusing_url();
+    let targets = vec![url.replace("http:", "https:")];
     let refused = SimulatedShop::start(ShopOptions { targets, ..generic() }).await.err().unwrap();
     assert!(matches!(refused, ShopError::Target(_)), "{refused}");
 }

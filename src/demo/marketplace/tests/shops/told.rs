@@ -1,23 +1,19 @@
 //! What `WooCommerce`, eBay and Odoo are told of quantities: what is set, what is refused and how that is
 //! said. A simulated channel that is kinder than the real one would hide what a client does wrong.
 
-use base64::{Engine, engine::general_purpose::STANDARD};
 use driver::http::Http;
 use marketplace::{
     AnswerRate, MoveKind, Outage, ShopFaults, ShopKind, ShopOptions, SimulatedShop, ebay, odoo,
 };
 use serde_json::{Value, json};
 
-use super::support::{Answered, call, options};
-
-async fn start(options: ShopOptions) -> SimulatedShop {
-    SimulatedShop::start(options).await.unwrap()
-}
+use super::support::options;
+use crate::common::{Answered, basic, call, start};
 
 /// One call with the credentials of its kind.
 async fn post(sender: &SimulatedShop, path: &str, body: &Value) -> Answered {
-    let ShopOptions { kind, api_id, api_secret, .. } = sender.options();
-    let user = format!("Basic {}", STANDARD.encode(format!("{api_id}:{api_secret}")));
+    let ShopOptions { kind, api_secret, .. } = sender.options();
+    let user = basic(sender);
     let authorization = match kind {
         ShopKind::Ebay => {
             let url = format!("{}/identity/v1/oauth2/token", sender.url());
@@ -208,8 +204,7 @@ async fn calls_are_limited_and_lost_on_order() {
 
     let sender = start(options(ShopKind::WooCommerce)).await;
     sender.set_faults(ShopFaults { push_answer_lost: 1.0, ..ShopFaults::default() });
-    let ShopOptions { api_id, api_secret, .. } = sender.options();
-    let user = format!("Basic {}", STANDARD.encode(format!("{api_id}:{api_secret}")));
+    let user = basic(&sender);
     let url = format!("{}{PRODUCTS}", sender.url());
     let body = update(&[(93, 7)]).to_string();
     assert!(call("POST", &url, &[("Authorization", &user)], &body).await.is_err());

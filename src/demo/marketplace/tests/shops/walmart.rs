@@ -2,21 +2,18 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use base64::{Engine, engine::general_purpose::STANDARD};
 use marketplace::{ShopKind, ShopOptions, SimulatedShop, history::WebhookProgress};
 use serde_json::{Value, json};
 
-use super::support::{
-    Answered, Receiver, Seen, add, busy, call, distinct, open, options, settle, soon, truth,
-};
+use super::support::{add, busy, open, options, settle, subscribed, truth};
+use crate::common::{Answered, Receiver, Seen, basic, call, distinct, soon, start};
 
 fn walmart() -> ShopOptions {
     options(ShopKind::Walmart)
 }
 
 async fn token(sender: &SimulatedShop) -> String {
-    let ShopOptions { api_id, api_secret, .. } = sender.options();
-    let user = format!("Basic {}", STANDARD.encode(format!("{api_id}:{api_secret}")));
+    let user = basic(sender);
     let url = format!("{}/v3/token", sender.url());
     let headers = [("Authorization", user.as_str())];
     let response = call("POST", &url, &headers, "grant_type=client_credentials").await.unwrap();
@@ -24,20 +21,33 @@ async fn token(sender: &SimulatedShop) -> String {
     response.body["access_token"].as_str().unwrap().to_owned()
 }
 
-async fn get(sender: &SimulatedShop, token: &str, path: &str) -> Answered {
+async fn ask(
+    sender: &SimulatedShop,
+    token: &str,
+    method: &str,
+    path: &str,
+    body: &str,
+) -> Answered {
     let headers = [
         ("WM_SEC.ACCESS_TOKEN", token),
         ("WM_QOS.CORRELATION_ID", "1"),
         ("WM_SVC.NAME", "Walmart Marketplace"),
     ];
-    call("GET", &format!("{}{path}", sender.url()), &headers, "").await.unwrap()
+    call(method, &format!("{}{path}", sender.url()), &headers, body).await.unwrap()
+}
+
+async fn get(sender: &SimulatedShop, token: &str, path: &str) -> Answered {
+    ask(sender, token, "GET", path, "").await
+}
+
+async fn put(sender: &SimulatedShop, token: &str, sku: &str, body: Value) -> Answered {
+    ask(sender, token, "PUT", &format!("/v3/inventory?sku={sku}"), &body.to_string()).await
 }
 
 /// Credentials that only look right would let a receiver that never checks them pass.
 #[tokio::test]
 async fn every_event_shows_the_password() {
-    let receiver = Receiver::open(|_, _| 200).await;
-    let sender = open(&receiver, ShopOptions { secret: "p:w".into(), ..walmart() }).await;
+    let (sender, receiver) = subscribed(ShopOptions { secret: "p:w".into(), ..walmart() }).await;
     let order = sender.sell(&[("MUG", 2), ("TEE", 1)]).unwrap();
     sender.reduce(order, "TEE", 1, true).unwrap();
     sender.cancel(order).unwrap();
@@ -65,8 +75,8 @@ async fn every_event_shows_the_password() {
 /// The newer event names its cause in one of two places; a reader must find both.
 #[tokio::test]
 async fn the_newer_event_names_its_cause_in_two_places() {
-    let receiver = Receiver::open(|_, _| 200).await;
-    let sender = open(&receiver, ShopOptions { walmart_order_updates: true, ..walmart() }).await;
+    let (sender, receiver) =
+        subscribed(ShopOptions { walmart_order_updates: true, ..walmart() }).await;
     // Ids go up by two an order of one line: one more line makes the next one odd.
     sender.sell(&[("MUG", 1), ("TEE", 1)]).unwrap();
     sender.sell(&[("MUG", 1)]).unwrap();
@@ -95,8 +105,7 @@ async fn there_are_three_tries() {
 /// What was dropped, and what is never told, must be found by polling, or stock is lost.
 #[tokio::test]
 async fn the_api_adds_up_to_what_is_expected() {
-    let receiver = Receiver::open(|_, _| 200).await;
-    let sender = open(&receiver, busy(ShopKind::Walmart)).await;
+    let (sender, _receiver) = subscribed(busy(ShopKind::Walmart)).await;
     settle(&sender, true).await;
     let token = token(&sender).await;
     let first = "?createdStartDate=2020-01-01&lastModifiedStartDate=2020-01-01T00:00:00Z&limit=4";
@@ -130,7 +139,7 @@ async fn the_api_adds_up_to_what_is_expected() {
 /// A door that is always open would hide a client without a token.
 #[tokio::test]
 async fn the_api_wants_a_token_and_its_headers() {
-    let sender = SimulatedShop::start(walmart()).await.unwrap();
+    let sender = start(walmart()).await;
     let order = sender.sell(&[("MUG", 1)]).unwrap();
     assert_eq!(get(&sender, "x", "/v3/orders").await.status, 401);
     let token = token(&sender).await;
@@ -156,16 +165,6 @@ async fn the_api_wants_a_token_and_its_headers() {
     assert_eq!(call("POST", &url, &[], "grant_type=client_credentials").await.unwrap().status, 401);
 }
 
-async fn put(sender: &SimulatedShop, token: &str, sku: &str, body: Value) -> Answered {
-    let headers = [
-        ("WM_SEC.ACCESS_TOKEN", token),
-        ("WM_QOS.CORRELATION_ID", "1"),
-        ("WM_SVC.NAME", "Walmart Marketplace"),
-    ];
-    let url = format!("{}/v3/inventory?sku={sku}", sender.url());
-    call("PUT", &url, &headers, &body.to_string()).await.unwrap()
-}
-
 fn told(sku: &str, amount: i64) -> Value {
     json!({"sku": sku, "quantity": {"unit": "EACH", "amount": amount}})
 }
@@ -176,7 +175,7 @@ fn told(sku: &str, amount: i64) -> Value {
 async fn what_is_reserved_is_taken_off() {
     let warehouse = marketplace::Warehouse::open([("MUG", 5)]);
     let options = ShopOptions { warehouse: Some(warehouse.clone()), ..walmart() };
-    let sender = SimulatedShop::start(options).await.unwrap();
+    let sender = start(options).await;
     let token = token(&sender).await;
     let first = sender.sell(&[("MUG", 2)]).unwrap();
     let response = put(&sender, &token, "MUG", told("MUG", 6)).await;
@@ -217,9 +216,7 @@ async fn what_is_reserved_is_taken_off() {
 #[tokio::test]
 async fn each_endpoint_has_its_documented_quota() {
     let options = ShopOptions::documented("north", ShopKind::Walmart);
-    let shop = SimulatedShop::start(ShopOptions { answer_after: Duration::ZERO, ..options })
-        .await
-        .unwrap();
+    let shop = start(ShopOptions { answer_after: Duration::ZERO, ..options }).await;
     let token = token(&shop).await;
     for left in (0..20).rev() {
         let response = get(&shop, &token, "/v3/reports/reportRequests/0").await;
@@ -235,7 +232,7 @@ async fn each_endpoint_has_its_documented_quota() {
 /// An earlier order that reserved units would change what each later quantity puts on sale.
 #[tokio::test]
 async fn earlier_orders_are_listed_and_take_no_stock() {
-    let shop = SimulatedShop::start(walmart()).await.unwrap();
+    let shop = start(walmart()).await;
     for days in [20, 2] {
         shop.add_earlier_order("MUG", 30, Duration::from_secs(days * 86_400));
     }
@@ -253,7 +250,7 @@ async fn earlier_orders_are_listed_and_take_no_stock() {
 #[tokio::test]
 async fn too_many_calls_and_old_tokens_are_refused() {
     let rate = Some(marketplace::AnswerRate { per_second: 0, burst: 2 });
-    let sender = SimulatedShop::start(ShopOptions { rate, ..walmart() }).await.unwrap();
+    let sender = start(ShopOptions { rate, ..walmart() }).await;
     let token = token(&sender).await;
     sender.expire_tokens();
     assert_eq!(put(&sender, &token, "MUG", told("MUG", 1)).await.status, 401);
@@ -272,8 +269,7 @@ async fn too_many_calls_and_old_tokens_are_refused() {
 async fn readings_lag_and_the_list_has_gaps() {
     let faults = marketplace::ShopFaults { omitted: 1.0, ..Default::default() };
     let reading_lag = std::time::Duration::from_secs(3_600);
-    let sender =
-        SimulatedShop::start(ShopOptions { faults, reading_lag, ..walmart() }).await.unwrap();
+    let sender = start(ShopOptions { faults, reading_lag, ..walmart() }).await;
     let token = token(&sender).await;
     assert_eq!(put(&sender, &token, "MUG", told("MUG", 99)).await.body, told("MUG", 99));
     assert_eq!(get(&sender, &token, "/v3/inventory?sku=MUG").await.body, told("MUG", 10));
@@ -289,8 +285,7 @@ async fn shipped_units_are_resold_or_deducted() {
     for (walmart_shipped, input, before, after) in
         [(Resold, 6, 4, 6), (Resold, 1, 0, 1), (Deducted, 6, 4, 4), (Deducted, 1, 0, 0)]
     {
-        let shop =
-            SimulatedShop::start(ShopOptions { walmart_shipped, ..walmart() }).await.unwrap();
+        let shop = start(ShopOptions { walmart_shipped, ..walmart() }).await;
         let token = token(&shop).await;
         let order = shop.sell(&[("MUG", 2)]).unwrap();
         assert_eq!(put(&shop, &token, "MUG", told("MUG", input)).await.status, 200);

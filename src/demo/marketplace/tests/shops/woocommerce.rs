@@ -8,18 +8,15 @@ use jiff::Timestamp;
 use marketplace::{ShopFaults, ShopKind, ShopOptions, SimulatedShop, Subscription};
 use serde_json::{Value, json};
 
-use super::support::{
-    Answered, Receiver, Seen, add, busy, call, distinct, hmac_sha256, open, options, settle, soon,
-    truth,
-};
+use super::support::{add, busy, open, options, settle, subscribed, truth};
+use crate::common::{Answered, Receiver, Seen, basic, call, distinct, hmac_sha256, soon, start};
 
 fn woo() -> ShopOptions {
     options(ShopKind::WooCommerce)
 }
 
 async fn get(sender: &SimulatedShop, path: &str) -> Answered {
-    let ShopOptions { api_id, api_secret, .. } = sender.options();
-    let user = format!("Basic {}", STANDARD.encode(format!("{api_id}:{api_secret}")));
+    let user = basic(sender);
     let url = format!("{}/wp-json/wc/v3/orders{path}", sender.url());
     call("GET", &url, &[("Authorization", &user)], "").await.unwrap()
 }
@@ -98,7 +95,7 @@ async fn nothing_is_sent_before_the_ping_is_answered_200() {
     let targets = vec![receiver.url.clone()];
     let slow = Duration::from_millis(50);
     let options = ShopOptions { targets, handshake_retry: slow, ..woo() };
-    let sender = SimulatedShop::start(options).await.unwrap();
+    let sender = start(options).await;
     sender.sell(&[("MUG", 1)]).unwrap();
     soon(sender.subscribed()).await;
     assert_eq!(sender.stats().unsubscribed, 1, "what happened before is never sent");
@@ -167,10 +164,9 @@ async fn a_redirect_counts_as_taken() {
 /// A payload of the moment of the event would hide that the real one is of the moment of sending.
 #[tokio::test]
 async fn the_payload_is_of_the_moment_of_sending() {
-    let receiver = Receiver::open(|_, _| 200).await;
     let delay_max = Duration::from_secs(1);
     let faults = ShopFaults { delay: 1.0, delay_max, ..ShopFaults::default() };
-    let sender = open(&receiver, ShopOptions { faults, ..woo() }).await;
+    let (sender, receiver) = subscribed(ShopOptions { faults, ..woo() }).await;
     let order = sender.sell(&[("MUG", 2)]).unwrap();
     sender.ship(order).unwrap();
     sender.reduce(order, "MUG", 1, true).unwrap();
@@ -186,8 +182,7 @@ async fn the_payload_is_of_the_moment_of_sending() {
 /// Orders that the API does not show, or shows otherwise than they are, could never be reconciled.
 #[tokio::test]
 async fn the_api_adds_up_to_what_is_expected() {
-    let receiver = Receiver::open(|_, _| 200).await;
-    let sender = open(&receiver, busy(ShopKind::WooCommerce)).await;
+    let (sender, receiver) = subscribed(busy(ShopKind::WooCommerce)).await;
     settle(&sender, true).await;
     // The API says what was put back, and not whether it had left.
     let merged = |(sku, [sold, cancelled, returned, _]): (String, [i64; 4])| {
@@ -202,7 +197,7 @@ async fn the_api_adds_up_to_what_is_expected() {
 /// A filter that lets too much through, or too little, would be blamed on the poller.
 #[tokio::test]
 async fn the_api_filters_pages_and_refuses() {
-    let sender = SimulatedShop::start(woo()).await.unwrap();
+    let sender = start(woo()).await;
     let orders: Vec<_> = (0..5).map(|_| sender.sell(&[("MUG", 1)]).unwrap()).collect();
     sender.cancel(orders[0]).unwrap();
     sender.cancel(orders[1]).unwrap();
@@ -242,7 +237,7 @@ async fn the_api_filters_pages_and_refuses() {
 /// If an unpaid order lowered the quantity, a hub that ignores holds would pass.
 #[tokio::test]
 async fn an_unpaid_order_holds_units_and_leaves_the_quantity() {
-    let sender = SimulatedShop::start(woo()).await.unwrap();
+    let sender = start(woo()).await;
     let ShopOptions { api_id, api_secret, .. } = sender.options();
     let url = format!(
         "{}/wp-json/wc/v3/products?include=93&_fields=stock_quantity&unknown=1\
@@ -272,9 +267,8 @@ async fn an_unpaid_order_holds_units_and_leaves_the_quantity() {
 /// A shop that tells each sale at once would hide a hub that needs webhooks.
 #[tokio::test]
 async fn webhooks_wait_for_the_queue_and_those_of_a_flash_sale_are_lost() {
-    let receiver = Receiver::open(|_, _| 200).await;
     let queue_runs_every = Duration::from_millis(300);
-    let sender = open(&receiver, ShopOptions { queue_runs_every, ..woo() }).await;
+    let (sender, _receiver) = subscribed(ShopOptions { queue_runs_every, ..woo() }).await;
     assert_eq!(sender.flash_sale(3), 3);
     sender.sell_one("MUG", 1).unwrap();
     soon(sender.drained()).await;

@@ -12,7 +12,8 @@ use marketplace::{
 };
 use serde_json::{Value, json};
 
-use super::support::{call, open, receive, soon};
+use super::support::{call, open, receive};
+use crate::common::soon;
 
 pub(crate) fn items(count: u32, units: i64) -> Vec<ShopItem> {
     (1..=count).map(|n| ShopItem { sku: format!("SKU-{n}"), listing: n.into(), units }).collect()
@@ -21,6 +22,11 @@ pub(crate) fn items(count: u32, units: i64) -> Vec<ShopItem> {
 pub(crate) fn seller() -> ShopOptions {
     let amazon = AmazonOptions { seller_id: "A0EXAMPLESELLER".into(), ..AmazonOptions::default() };
     ShopOptions { items: items(2, 10), amazon, ..ShopOptions::new("amazon", ShopKind::Amazon) }
+}
+
+/// These faults, and none of those that all kinds have.
+pub(crate) fn wrong(amazon: AmazonFaults) -> ShopFaults {
+    ShopFaults { amazon, ..ShopFaults::default() }
 }
 
 /// An account and the queue that it sends into.
@@ -90,8 +96,7 @@ fn notification(kind: &str, payload: &Value) -> Value {
 /// A parser written against the published schemas must find all it needs, in the real types.
 #[tokio::test]
 async fn notifications_have_the_published_shapes() {
-    let amazon = AmazonFaults { feed: 1.0, ..AmazonFaults::default() };
-    let faults = ShopFaults { amazon, ..ShopFaults::default() };
+    let faults = wrong(AmazonFaults { feed: 1.0, ..AmazonFaults::default() });
     let (account, queue) = start(ShopOptions { faults, ..seller() }).await;
     account.sell(&[("SKU-1", 2)]).unwrap();
     let mut bodies = drain(&account, &queue).await;
@@ -203,8 +208,7 @@ async fn an_order_lives_through_its_states() {
 /// A parser that takes a message of one item for the whole order would drop the others.
 #[tokio::test]
 async fn item_level_messages_carry_one_item_each() {
-    let amazon = AmazonFaults { item_level: 1.0, ..AmazonFaults::default() };
-    let faults = ShopFaults { amazon, ..ShopFaults::default() };
+    let faults = wrong(AmazonFaults { item_level: 1.0, ..AmazonFaults::default() });
     let (account, queue) = start(ShopOptions { faults, ..seller() }).await;
     let order = account.sell(&[("SKU-1", 2), ("SKU-2", 1)]).unwrap();
     account.pay(order).unwrap();

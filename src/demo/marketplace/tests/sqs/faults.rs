@@ -8,7 +8,8 @@ use marketplace::{
 };
 use serde_json::json;
 
-use super::support::{call, delete, open, options, receive, request, send, soon};
+use super::support::{call, delete, open, options, receive, request};
+use crate::common::{send, soon};
 
 /// A receive whose answer is lost leaves its messages in flight: they come back, and nothing is gone.
 #[tokio::test]

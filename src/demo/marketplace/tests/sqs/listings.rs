@@ -14,10 +14,10 @@ use marketplace::{
 use serde_json::{Value, json};
 
 use super::{
-    account::{seller, start},
+    account::{seller, start, wrong},
     orders::token,
-    support::soon,
 };
+use crate::common::soon;
 
 const ITEMS: &str = "/listings/2021-08-01/items/A0EXAMPLESELLER";
 
@@ -200,10 +200,6 @@ fn message(id: u32, sku: &str, quantity: i64) -> Value {
             "value": [{"fulfillment_channel_code": "DEFAULT", "quantity": quantity}],
         }],
     })
-}
-
-fn wrong(amazon: AmazonFaults) -> ShopFaults {
-    ShopFaults { amazon, ..ShopFaults::default() }
 }
 
 fn quick(faults: ShopFaults) -> ShopOptions {

@@ -8,7 +8,8 @@ use std::{
 use marketplace::sqs::{MessageEventKind, QueueFaults, QueueOptions};
 use serde_json::{Value, json};
 
-use super::support::{call, delete, open, options, receive, soon};
+use super::support::{call, delete, open, options, receive};
+use crate::common::soon;
 
 fn bodies(messages: &[Value]) -> Vec<&str> {
     messages.iter().map(|message| message["Body"].as_str().unwrap()).collect()

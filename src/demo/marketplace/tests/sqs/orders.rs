@@ -12,10 +12,8 @@ use marketplace::{
 };
 use serde_json::{Value, json};
 
-use super::{
-    account::{busy, seller, start},
-    support::{Answered, send, soon},
-};
+use super::account::{busy, seller, start};
+use crate::common::{Answered, send, soon};
 
 /// Without limits, and with an answer that is up to date.
 fn unlimited(mut options: ShopOptions) -> ShopOptions {

@@ -4,7 +4,8 @@
 use marketplace::sqs::{Credentials, QueueOptions};
 use serde_json::json;
 
-use super::support::{Answered, Signer, open, options, request, send};
+use super::support::{Signer, open, options, request};
+use crate::common::{Answered, send};
 
 const BODY: &str = r#"{"QueueUrl":"http://sqs.us-east-1.amazonaws.com/123456789012/orders"}"#;
 

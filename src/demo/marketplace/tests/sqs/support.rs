@@ -8,18 +8,12 @@ use aws_sigv4::{
     sign::v4,
 };
 use bytes::Bytes;
-use driver::http::Http;
 use http_body_util::Full;
-use hyper::{HeaderMap, Request};
+use hyper::Request;
 use marketplace::{clock, sqs};
 use serde_json::{Value, json};
 
-/// Longest wait of any test: one that hangs must fail, not stop the run.
-const PATIENCE: Duration = Duration::from_secs(30);
-
-pub(crate) async fn soon<T>(future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(PATIENCE, future).await.expect("it takes too long")
-}
+use crate::common::{Answered, send};
 
 pub(crate) fn options() -> sqs::QueueOptions {
     sqs::QueueOptions::new("orders")
@@ -27,14 +21,6 @@ pub(crate) fn options() -> sqs::QueueOptions {
 
 pub(crate) async fn open(options: sqs::QueueOptions) -> sqs::SimulatedQueue {
     sqs::SimulatedQueue::start(options).await.unwrap()
-}
-
-/// An answer of a service.
-#[derive(Debug)]
-pub(crate) struct Answered {
-    pub(crate) status: u16,
-    pub(crate) headers: HeaderMap,
-    pub(crate) body: Value,
 }
 
 impl Answered {
@@ -97,12 +83,6 @@ impl Signer {
         let request = signed.fold(Request::post(url), |request, (k, v)| request.header(k, v));
         request.body(Full::new(Bytes::copy_from_slice(body))).unwrap()
     }
-}
-
-/// Sends a request; an error is a broken or refused connection.
-pub(crate) async fn send(request: Request<Full<Bytes>>) -> Result<Answered, String> {
-    let response = soon(Http::new().exchange(request)).await?;
-    Ok(Answered { status: response.status, body: response.json(), headers: response.headers })
 }
 
 /// A correct call of an action, on this queue.
