@@ -105,9 +105,10 @@ async fn a_rotation_outlasts_kills_and_shuts_out_the_former_ca() {
 // Its certificate stays valid, so it could hand in made-up orders for ever. Real ones must not vanish without a word.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rotation_revokes_a_node_whose_ca_stays() {
-    let mut cluster = with_ca(2, |Node { id, dir, .. }| {
-        cert(dir, &format!("node --id {id}"));
-        let ca_key = if *id == 1 { "ca_key = \"ca.key\"" } else { "" };
+    let mut cluster = with_ca(2, |node| {
+        let id = node.id;
+        cert(&node.dir, &format!("node --id {id}"));
+        let ca_key = if id == 1 { "ca_key = \"ca.key\"" } else { "" };
         format!("cert = \"node-{id}.pem\"\nkey = \"node-{id}.key\"\n{ca_key}")
     })
     .await;
