@@ -15,7 +15,7 @@ use state::{Amount, Command, Reply};
 
 use crate::common::skus::merge;
 use crate::common::{
-    Node, START, ask, catalogue, counted, definition, image, key, map, movements, refund, request,
+    Node, ask, catalogue, counted, definition, image, key, map, movements, refund, request,
 };
 use crate::scripts::continued;
 use crate::shipments::story;
@@ -26,8 +26,8 @@ fn receipt(id: &str, sku: &str, units: i64) -> Command {
 
 /// A ledger with 50 mugs and 50 cups.
 fn ledger() -> Node {
-    let mut node = Node { now: START, ..Node::default() };
-    node.apply(Command::PutChannel { name: "shop".into(), definition: definition("main") });
+    let mut node = Node::started();
+    node.put_channel("shop", definition("main"));
     for sku in ["MUG", "CUP"] {
         node.apply(receipt(sku, sku, 50));
     }

@@ -14,7 +14,7 @@ use state::sync::drift::ShopDecision;
 use state::sync::edits::EditMode;
 
 use crate::common::told::drifts;
-use crate::common::{self, Node, START, cases, policy, request};
+use crate::common::{self, Node, cases, policy, request};
 
 const KINDS: [&str; 6] = ["amazon", "ebay", "generic", "shopify", "walmart", "woocommerce"];
 const SHOP: &str = "shop";
@@ -84,7 +84,7 @@ struct World {
 
 impl World {
     fn new(kind: &'static str, skus: usize) -> Self {
-        let node = Node { now: START, ..Node::default() };
+        let node = Node::started();
         let (sku, webhooks, call) = Default::default();
         let shop = MemoryShop::new(kind == "shopify");
         let mut world = Self {
@@ -99,11 +99,10 @@ impl World {
             unreported: 0,
         };
         let definition = Definition::new(kind, "main");
-        world.node.apply(Command::PutChannel { name: SHOP.into(), definition });
-        world.node.apply(Command::Claim { channel: SHOP.into(), node: 1 });
+        world.node.put_channel(SHOP, definition);
+        world.node.claim(SHOP);
         for sku in (0..skus).map(|n| format!("P-{n}")) {
-            let receipt = request(&sku, MovementKind::Receipt, &sku, OPENING);
-            world.node.apply(common::movements(vec![receipt]));
+            world.node.receive(&sku, &sku, OPENING);
             world.node.apply(common::map(&sku, &[SHOP]));
             world.skus.push(sku);
         }
@@ -114,7 +113,7 @@ impl World {
     fn accepting_edits(kind: &'static str) -> Self {
         let mut world = Self::new(kind, 1);
         let definition = Definition { edits: EditMode::Accept, ..Definition::new(kind, "main") };
-        world.node.apply(Command::PutChannel { name: SHOP.into(), definition });
+        world.node.put_channel(SHOP, definition);
         world
     }
 

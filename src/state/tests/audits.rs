@@ -3,7 +3,6 @@
 use state::allocation::Mode;
 use state::audit::{Defect, Deviation, Finding};
 use state::command::{Command, Fact};
-use state::ledger::MovementKind;
 use state::limits::HOUR_MS;
 use state::machine::identity::IdentityEvent;
 use state::sync::held::{UnpaidLine, UnpaidOrder};
@@ -14,19 +13,11 @@ use crate::free_stock::Warehouse;
 
 /// Two channels that sell 10 units.
 fn seller() -> Node {
-    let mut node = Node { now: START, ..Node::default() };
+    let mut node = Node::started();
     for name in ["a", "b"] {
-        node.apply(Command::PutChannel {
-            name: name.into(),
-            definition: common::definition("main"),
-        });
+        node.put_channel(name, common::definition("main"));
     }
-    node.apply(common::movements(vec![common::request(
-        "opening",
-        MovementKind::Receipt,
-        "MUG",
-        10,
-    )]));
+    node.receive("opening", "MUG", 10);
     node.apply(common::map("MUG", &["a", "b"]));
     node
 }

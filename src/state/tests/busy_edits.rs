@@ -13,13 +13,12 @@ use state::Millis;
 use state::channel::Definition;
 use state::command::reply::PushStep;
 use state::command::{Command, Fact, Settled, StockWrite, WriteOrigin};
-use state::ledger::MovementKind;
 use state::limits::{DAY_MS, MINUTE_MS, SECOND_MS};
 use state::order::OrderTraits;
 use state::sync::drift::ShopDecision;
 use state::sync::edits::EditMode;
 
-use crate::common::{self, Node, START, image, request};
+use crate::common::{self, Node, image};
 
 const STEP_MS: Millis = 100;
 const POLL_MS: Millis = 5 * SECOND_MS;
@@ -67,13 +66,13 @@ struct BusyShop {
 
 impl BusyShop {
     fn new(kind: &'static str, seed: u8) -> Self {
-        let mut node = Node { now: START, ..Node::default() };
+        let mut node = Node::started();
         for (name, edits) in [("a", EditMode::Accept), ("b", EditMode::Ask)] {
             let definition = Definition { edits, ..Definition::new(kind, "main") };
-            node.apply(Command::PutChannel { name: name.into(), definition });
+            node.put_channel(name, definition);
         }
-        node.apply(Command::Claim { channel: "a".into(), node: 1 });
-        node.apply(common::movements(vec![request("1", MovementKind::Receipt, "MUG", STOCK)]));
+        node.claim("a");
+        node.receive("1", "MUG", STOCK);
         node.apply(common::counted("MUG", STOCK));
         node.apply(common::map("MUG", &["a"]));
         node.now += DAY_MS;
@@ -156,7 +155,6 @@ impl BusyShop {
 
     /// Does the next step of a call, or begins one.
     fn push(&mut self) {
-        let epoch = self.node.epoch("a");
         let next_at = self.node.now + self.dice.random_range(1..=3) * STEP_MS;
         if self.call.is_none() && self.node.state.due().count("a") > 0 {
             let step = self.node.intend("a", "MUG");
@@ -172,7 +170,7 @@ impl BusyShop {
             Call::Read(step) => Call::Write { read: self.shop.shows("MUG"), step },
             Call::Write { read, step } => self.write(read, &step),
             Call::Settle { revision, result } => {
-                self.node.apply(common::settle("a", (epoch, intent), "MUG", revision, result));
+                self.node.settle("a", intent, "MUG", revision, result);
                 return;
             }
         };

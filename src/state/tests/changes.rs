@@ -17,8 +17,8 @@ const SKUS: [&str; 3] = ["MUG", "CUP", "JUG"];
 
 /// A ledger with 50 mugs and cups, of which 5 each are sold and not shipped.
 fn ledger() -> Node {
-    let mut node = Node { now: START, ..Node::default() };
-    node.apply(Command::PutChannel { name: "shop".into(), definition: definition("main") });
+    let mut node = Node::started();
+    node.put_channel("shop", definition("main"));
     for sku in ["MUG", "CUP"] {
         let received = request(&format!("in-{sku}"), MovementKind::Receipt, sku, 50);
         node.apply(movements(vec![
@@ -182,8 +182,8 @@ fn a_shipment_from_before_a_count_is_deducted_once() {
 // Orders name a SKU without spaces. They would never sell the stock that release 0.2 has stored with some.
 #[test]
 fn a_stored_sku_with_spaces_is_found_by_its_trimmed_name() {
-    let mut node = Node { now: START, ..Node::default() };
-    node.apply(Command::PutChannel { name: "shop".into(), definition: definition("main") });
+    let mut node = Node::started();
+    node.put_channel("shop", definition("main"));
     for sku in ["MUG ", "CUP", "\u{a0}CUP"] {
         node.apply(Command::Map { sku: sku.into(), settings: SkuSettings::default() });
     }

@@ -11,8 +11,8 @@ use crate::common::{Node, START, cases, definition, delivery, image, image_of, r
 
 /// A node that was connected to a shop at the beginning.
 fn shop() -> Node {
-    let mut node = Node { now: START, ..Node::default() };
-    node.apply(Command::PutChannel { name: "shop".into(), definition: definition("main") });
+    let mut node = Node::started();
+    node.put_channel("shop", definition("main"));
     node
 }
 

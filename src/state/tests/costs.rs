@@ -10,9 +10,9 @@ use crate::common::{Node, START, catalogue, definition, delivery, segment, skus}
 // The stock value would change with each reading of two shops that disagree.
 #[test]
 fn the_first_listing_with_a_cost_is_followed_until_it_is_deleted() {
-    let mut node = Node { now: START, ..Node::default() };
+    let mut node = Node::started();
     for name in ["a", "b"] {
-        node.apply(Command::PutChannel { name: name.into(), definition: definition("main") });
+        node.put_channel(name, definition("main"));
         node.apply(catalogue::request(&["linking", name, "create"]));
     }
     let steps = [
@@ -67,7 +67,7 @@ fn a_past_time_keeps_its_cost_until_that_is_undone() {
 // A program that rewrites a cost all the time would push the year-end cost out.
 #[test]
 fn short_lived_costs_are_dropped_first() {
-    let mut node = Node { now: START, ..Node::default() };
+    let mut node = Node::started();
     for cost in (1..).take(PAST_COSTS_MAX + 10) {
         set_cost(&mut node, cost);
         node.now += if cost <= 2 { 2 * HOUR_MS } else { 1 };

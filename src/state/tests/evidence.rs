@@ -6,7 +6,6 @@ use state::allocation::{Exposures, Mode};
 use state::audit::Obstacle;
 use state::channel::Definition;
 use state::command::{Command, Fact, Outcome, Settled};
-use state::ledger::MovementKind;
 use state::limits::{DAY_MS, DRIFTS_MAX, HOUR_MS, MINUTE_MS};
 use state::listing::ListingId;
 use state::listing::WaitReason::{self, OrdersUnread, PollAwaited, PossibleSale, ReportedSale};
@@ -17,7 +16,7 @@ use state::sync::drift::{Drift, Drifts, Edit};
 use state::sync::edits::EditMode::{self, Accept, Ask, Overwrite};
 use state::{Millis, State};
 
-use crate::common::{self, Node, START, cases, policy, request};
+use crate::common::{self, Node, START, cases, policy};
 
 const SHOPS: [&str; 2] = ["a", "b"];
 const SKU: &str = "MUG";
@@ -35,11 +34,11 @@ struct Shops {
 
 impl Shops {
     fn new(kind: &str, edits: EditMode, mode: Mode) -> Self {
-        let mut node = Node { now: START, ..Node::default() };
+        let mut node = Node::started();
         for (name, kind) in [("a", kind), ("b", "generic")] {
             let definition = Definition { edits, ..Definition::new(kind, "main") };
-            node.apply(Command::PutChannel { name: name.into(), definition });
-            node.apply(Command::Claim { channel: name.into(), node: 1 });
+            node.put_channel(name, definition);
+            node.claim(name);
         }
         node.apply(common::put_policies(vec![policy(mode, &[("a", 1), ("b", 1)], &[])]));
         let (stores, orders) = Default::default();
@@ -51,8 +50,7 @@ impl Shops {
     }
 
     fn receive(&mut self, units: i64) {
-        let receipt = request(&self.node.index.to_string(), MovementKind::Receipt, SKU, units);
-        self.node.apply(common::movements(vec![receipt]));
+        self.node.receive(&self.node.index.to_string(), SKU, units);
     }
 
     fn shown(&self) -> [i64; 2] {
@@ -420,11 +418,11 @@ fn a_doubt_expires_only_after_a_poll() {
         shops.node.deliver("a", vec![Fact::Polled { cursor: shops.node.now }]);
         shops.receive(STOCK);
         let (before, step) = (shops.shown()[0], shops.node.intend("a", SKU).unwrap());
-        let intent = (shops.node.epoch("a"), shops.node.index);
+        let intent = shops.node.index;
         let (revision, _) = shops.stores[0].carry_out(SKU, &step, before);
         let sold = shops.shown()[0] - before;
         shops.orders.push(shops.stores[0].sell(SKU, sold, shops.node.now));
-        shops.node.apply(common::settle("a", intent, SKU, revision, Settled::Observed(before)));
+        shops.node.settle("a", intent, SKU, revision, Settled::Observed(before));
         if is_healthy {
             shops.node.now = shops.node.state.poll_due_at("a", shops.node.now).unwrap();
         } else {

@@ -27,7 +27,7 @@ fn receipt(sku: &str, units: i64) -> Command {
 fn seller(commands: impl IntoIterator<Item = Command>) -> Node {
     let mut node = Node::default();
     for name in SHOPS {
-        node.apply(Command::PutChannel { name: name.into(), definition: definition("main") });
+        node.put_channel(name, definition("main"));
     }
     for command in [map("MUG", &[]), map("BOX", &[])].into_iter().chain(commands) {
         node.apply(command);

@@ -21,8 +21,7 @@ use state::{Reply, State};
 use crate::common::commands::{self, Taste};
 use crate::common::skus;
 use crate::common::{
-    self, Node, START, ask, cases, definition, delivery, image, image_of, movements, refund,
-    request, segment,
+    self, Node, START, ask, cases, definition, delivery, image, image_of, refund, segment,
 };
 
 /// The location that each channel's orders draw from.
@@ -30,7 +29,7 @@ const LOCATIONS: [(&str, &str); 2] = [("ebay", "main"), ("shop", "outlet")];
 
 /// A node with two channels that draw from two locations.
 fn shops() -> Node {
-    let mut node = Node { now: START, ..Node::default() };
+    let mut node = Node::started();
     let channels = LOCATIONS.map(|(name, location)| (name.to_string(), definition(location)));
     let (channels, policies) = (channels.into(), Vec::new());
     node.apply(Command::Seed { channels, policies, locations: Vec::new() });
@@ -534,7 +533,7 @@ fn what_is_held_is_let_go_however_late() {
     // A cluster that was down for longer than ended reservations are kept must not forget those that still hold units:
     // these would stay reserved for nobody.
     let mut node = shops();
-    node.apply(movements(vec![request("opening", MovementKind::Receipt, "MUG", 1_000)]));
+    node.receive("opening", "MUG", 1_000);
     for n in 0..2 * EXPIRED_PER_COMMAND_MAX + 88 {
         let line = HoldLine { sku: "MUG".into(), quantity: 1, location: None };
         let id = format!("hold {n}");

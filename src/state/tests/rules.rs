@@ -22,16 +22,15 @@ use state::stock::reservation::ReservedLine;
 use state::{ListingCounts, Reply};
 
 use crate::common::{
-    self, Node, START, definition, delivery, image, image_of, key, map, movements, policy, refund,
-    request, segment,
+    self, Node, START, definition, delivery, image, image_of, key, map, policy, refund, segment,
 };
 
 fn shop(pushes: bool) -> Node {
-    let mut node = Node { now: START, ..Node::default() };
+    let mut node = Node::started();
     let definition = Definition { pushes, ..definition("main") };
-    node.apply(Command::PutChannel { name: "shop".into(), definition });
+    node.put_channel("shop", definition);
     node.apply(common::put_policies(vec![policy(Mode::Split, &[], &[])]));
-    node.apply(movements(vec![request("opening", MovementKind::Receipt, "MUG", 9)]));
+    node.receive("opening", "MUG", 9);
     node.apply(common::counted("MUG", 9));
     node.apply(map("MUG", &["shop"]));
     node
@@ -42,17 +41,10 @@ fn a_failure_of_another_push_does_not_end_the_one_in_flight() {
     // The raise may still be applied. If a late answer to a former push ended it, other channels would get its units
     // too.
     let mut node = shop(true);
-    let claim = Command::Claim { channel: "shop".into(), node: 1 };
-    let Reply::Claimed { epoch } = node.apply(claim).0 else { panic!() };
-    node.apply(common::settle("shop", (epoch, node.index), "MUG", 0, Settled::Observed(2)));
+    let epoch = node.claim("shop");
+    node.settle("shop", node.index, "MUG", 0, Settled::Observed(2));
     node.apply(common::intend("shop", epoch, "MUG"));
-    node.apply(common::settle(
-        "shop",
-        (epoch, node.index),
-        "MUG",
-        1,
-        Settled::Failed("gone".into()),
-    ));
+    node.settle("shop", node.index, "MUG", 1, Settled::Failed("gone".into()));
     let listing = node.state.data().stock.get("MUG").unwrap().listings.get("shop").unwrap();
     assert_eq!(listing.push.in_flight().map(|push| push.quantity), Some(9));
     assert_eq!(listing.exposure(), Some(9));
@@ -62,9 +54,8 @@ fn a_failure_of_another_push_does_not_end_the_one_in_flight() {
 fn a_listing_with_other_settings_keeps_its_push_in_flight() {
     // A file of listings that adds a setting must not end the push, or other channels would get its units too.
     let mut node = shop(true);
-    let claim = Command::Claim { channel: "shop".into(), node: 1 };
-    let Reply::Claimed { epoch } = node.apply(claim).0 else { panic!() };
-    node.apply(common::settle("shop", (epoch, node.index), "MUG", 0, Settled::Observed(2)));
+    let epoch = node.claim("shop");
+    node.settle("shop", node.index, "MUG", 0, Settled::Observed(2));
     node.apply(common::intend("shop", epoch, "MUG"));
     let settings = [("location_id".to_string(), "2".to_string())].into();
     let spec = ListingSpec { id: "shop/MUG".into(), settings };
@@ -78,8 +69,7 @@ fn a_listing_with_other_settings_keeps_its_push_in_flight() {
 fn a_reading_of_a_former_listing_is_ignored() {
     // A SKU gets another listing while the former one is read. The answer is the quantity of the former one.
     let mut node = shop(true);
-    let claim = Command::Claim { channel: "shop".into(), node: 1 };
-    let Reply::Claimed { epoch } = node.apply(claim).0 else { panic!() };
+    let epoch = node.claim("shop");
     for (listing, shown) in [("shop/a former one", None), ("shop/MUG", Some(2))] {
         let (sku, listing) = ("MUG".into(), listing.into());
         let outcomes = vec![Outcome { sku, listing, revision: 0, result: Settled::Observed(2) }];
@@ -97,7 +87,7 @@ fn a_channel_that_starts_to_push_is_told_what_it_should_show() {
     assert_eq!(node.state.due().count("shop"), 0);
     for (pushes, due) in [(true, 1), (false, 0)] {
         let definition = Definition { pushes, ..definition("main") };
-        node.apply(Command::PutChannel { name: "shop".into(), definition });
+        node.put_channel("shop", definition);
         assert_eq!(node.state.due().count("shop"), due, "pushes: {pushes}");
         node.check().unwrap();
     }
@@ -135,21 +125,14 @@ fn a_channel_may_say_that_it_shows_anything() {
     let mut node = shop(true);
     let said = [i64::MAX, i64::MIN, -1, i64::MAX, 0, i64::MIN, i64::MIN, i64::MAX, i64::MAX];
     for (n, quantity) in said.into_iter().enumerate() {
-        let claim = Command::Claim { channel: "shop".into(), node: 1 };
-        let Reply::Claimed { epoch } = node.apply(claim).0 else { panic!() };
+        let epoch = node.claim("shop");
         if n % 2 == 0 {
             node.apply(common::intend("shop", epoch, "MUG"));
         }
         let stock = node.state.data().stock.get("MUG").unwrap();
         let revision =
             stock.listings.get("shop").unwrap().push.in_flight().map_or(0, |push| push.revision);
-        node.apply(common::settle(
-            "shop",
-            (epoch, node.index),
-            "MUG",
-            revision,
-            Settled::Observed(quantity),
-        ));
+        node.settle("shop", node.index, "MUG", revision, Settled::Observed(quantity));
         node.check().unwrap();
         let listing = node.state.data().stock.get("MUG").unwrap().listings.get("shop").unwrap();
         assert!(listing.exposure().unwrap() >= 0);
@@ -174,10 +157,10 @@ fn removals_may_add_up_to_more_than_one_request_may_name() {
 #[test]
 fn agreed_time_does_not_go_back() {
     // If a leader's clock is behind, expired reservations must not hold units again, and windows must not open again.
-    let mut node = Node { now: START, ..Node::default() };
+    let mut node = Node::started();
     node.apply(Command::Tick);
     node.now = START - DAY_MS;
-    node.apply(movements(vec![request("r1", MovementKind::Receipt, "MUG", 1)]));
+    node.receive("r1", "MUG", 1);
     assert_eq!(node.state.data().now, START);
     assert_eq!(node.movements[0].time, START);
 }
@@ -219,7 +202,7 @@ fn a_dead_letter_says_how_often_it_was_tried() {
     };
     assert_eq!(count(node.apply(again.clone()).0), 0);
     assert_eq!(letters(&node), [(place, 2)]);
-    node.apply(Command::PutChannel { name: "bazaar".into(), definition: definition("main") });
+    node.put_channel("bazaar", definition("main"));
     let (reply, effects) = node.apply(again);
     assert_eq!((count(reply), letters(&node)), (1, vec![]));
     assert_eq!(effects.dropped, [place]);
@@ -255,7 +238,7 @@ fn what_waits_for_a_mapping_stays_listed_however_often_it_is_tried() {
         |n: usize, channel: &str| delivery(&n.to_string(), channel, START, vec![facts[n].clone()]);
     let sent = vec![sent(0, "bazaar"), sent(1, "bazaar"), sent(2, "shop"), sent(3, "shop")];
     node.apply(Command::Segment(segment(1, 1, sent)));
-    node.apply(Command::PutChannel { name: "bazaar".into(), definition: definition("main") });
+    node.put_channel("bazaar", definition("main"));
     let listed = |node: &Node| node.state.data().dead.entries().len();
     assert_eq!(listed(&node), 4);
     let places: Vec<_> = node.state.data().dead.entries().iter().map(|(at, _)| *at).collect();
@@ -367,7 +350,7 @@ fn a_channel_that_is_removed_knows_how_many_listings_it_has() {
         ListingCounts { listed: all, open: all, unread: all, ..ListingCounts::default() }
     );
     let silent = Definition { pushes: false, ..definition("main") };
-    node.apply(Command::PutChannel { name: "shop".into(), definition: silent });
+    node.put_channel("shop", silent);
     ticks(&mut node);
     let remove = |abandon| Command::RemoveChannel { channel: "shop".into(), abandon };
     let Reply::Rejected(reason) = node.apply(remove(false)).0 else { panic!() };
@@ -384,7 +367,7 @@ fn a_channel_that_is_removed_knows_how_many_listings_it_has() {
 #[test]
 fn what_a_destroyed_node_had_comes_back_piece_by_piece() {
     // Returning many quotas and reservations in one command would take as long as a thousand others.
-    let mut node = Node { now: START, ..Node::default() };
+    let mut node = Node::started();
     let holder = Holder { node: 1, book: 7 };
     let mut serial = 0;
     let mut tell = |node: &mut Node, what: QuotaEventKind| {
@@ -397,7 +380,7 @@ fn what_a_destroyed_node_had_comes_back_piece_by_piece() {
     tell(&mut node, QuotaEventKind::Opened);
     let skus: Vec<String> = (0..3 * RETURNED_PER_COMMAND_MAX).map(|n| format!("S{n}")).collect();
     for sku in &skus {
-        node.apply(movements(vec![request(sku, MovementKind::Receipt, sku, 9)]));
+        node.receive(sku, sku, 9);
         let escrow = Some(Size::Units(9));
         let settings = SkuSettings { escrow, ..SkuSettings::default() };
         node.apply(Command::Map { sku: sku.clone(), settings });

@@ -31,7 +31,7 @@ fn the_removal_of_a_shop_has_no_time_limit() {
 fn a_large_shop_keeps_its_quantities() {
     let many = format!("channel woo main; each {} map S# woo", WALKED_SKUS_MAX * 2);
     let mut node = story(&format!("{many}; claim woo 1; remove woo abandon"));
-    let epoch = node.state.data().channels["woo"].owner.unwrap().epoch;
+    let epoch = node.epoch("woo");
     let intent = crate::common::intend("woo", epoch, node.state.due().of("woo").next().unwrap().1);
     assert_eq!(node.apply(intent).0, state::Reply::Intended(Vec::new()));
 }

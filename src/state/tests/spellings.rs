@@ -24,13 +24,10 @@ fn receipt(form: usize) -> MovementRequest {
 #[test]
 fn requests_settings_and_orders_find_the_first_spelling() {
     for [first, second, third] in [[0, 1, 2], [1, 2, 0], [2, 0, 1]] {
-        let mut node = Node { now: START, ..Node::default() };
+        let mut node = Node::started();
         node.apply(movements(vec![receipt(first), receipt(second)]));
         node.apply(movements(vec![receipt(third)]));
-        node.apply(Command::PutChannel {
-            name: "shop".into(),
-            definition: definition(LOCATIONS[second]),
-        });
+        node.put_channel("shop", definition(LOCATIONS[second]));
         node.apply(map(SKUS[third], &["shop"]));
         node.apply(put_policies(vec![Policy {
             sku: SKUS[third].into(),
@@ -53,7 +50,7 @@ fn requests_settings_and_orders_find_the_first_spelling() {
 // Release 0.3 could store both. If one stood for the other, its stock could no longer be reached.
 #[test]
 fn two_stored_spellings_stay_apart() {
-    let mut node = Node { now: START, ..Node::default() };
+    let mut node = Node::started();
     node.apply(movements(vec![receipt(0)]));
     node.edit_data(|data| {
         data.names.skus.add(SKUS[1]);
@@ -74,9 +71,9 @@ fn a_pattern_matches_each_spelling() {
     for (form, pattern) in
         [(0, "E\u{301}T*"), (1, "\u{c9}T*"), (1, "?T?"), (1, "E*"), (2, "*T\u{c9}")]
     {
-        let mut node = Node { now: START, ..Node::default() };
+        let mut node = Node::started();
         let definition = definition(LOCATIONS[form]);
-        node.apply(Command::PutChannel { name: "shop".into(), definition });
+        node.put_channel("shop", definition);
         node.apply(movements(vec![receipt(form)]));
         node.apply(map(SKUS[form], &["shop"]));
         node.apply(put_policies(vec![Policy {
@@ -93,7 +90,7 @@ fn a_pattern_matches_each_spelling() {
 #[test]
 fn a_selection_finds_a_later_sku_in_each_spelling() {
     for (typed, stored) in [(1, 0), (0, 1), (2, 1)] {
-        let mut node = Node { now: START, ..Node::default() };
+        let mut node = Node::started();
         let skus = std::sync::Arc::new([SKUS[typed].to_string()].into());
         node.apply(put_policies(vec![Policy { sku: "Sale".into(), skus, ..Policy::default() }]));
         node.apply(movements(vec![receipt(stored)]));

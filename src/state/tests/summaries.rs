@@ -21,14 +21,14 @@ struct Seller {
 
 impl Seller {
     fn new(has_room: bool, sells_from: &[&str]) -> Self {
-        let mut node = Node { now: START, ..Node::default() };
+        let mut node = Node::started();
         if !has_room {
             node.state.shrink_tables(0);
         }
         node.apply(Command::PutLocations(vec!["main".into(), "north".into()]));
         let mut definition = definition("main");
         definition.sells_from = sells_from.iter().map(ToString::to_string).collect();
-        node.apply(Command::PutChannel { name: "shop".into(), definition });
+        node.put_channel("shop", definition);
         Self { node, sent: 0 }
     }
 

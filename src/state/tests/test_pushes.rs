@@ -1,61 +1,52 @@
 //! Promise: the test of a channel ends by itself, and leaves its listing as it was, less the sales.
 
+use memory_shop::MemoryShop;
 use state::Reply;
 use state::channel::Definition;
 use state::channel::connections::ConnectionEvent;
-use state::command::reply::PushStep;
-use state::command::{Command, Fact, Settled};
-use state::ledger::MovementKind;
+use state::command::{Command, Fact};
 use state::limits::{DAY_MS, SECOND_MS};
 use state::listing::TestStep;
 
-use crate::common::{self, Node, START, delivery, image, request, segment};
+use crate::common::{self, Node, delivery, image, segment};
 
 /// The listing `MUG` of a shop that shows 10.
 struct Shop {
     node: Node,
-    shown: i64,
+    store: MemoryShop,
     deliveries: u64,
 }
 
 impl Shop {
     /// In shadow mode the ledger has another quantity.
     fn new(shadow: bool) -> Self {
-        let (mut node, stock) =
-            (Node { now: START, ..Node::default() }, if shadow { 50 } else { 10 });
+        let (mut node, stock) = (Node::started(), if shadow { 50 } else { 10 });
         let definition = Definition { shadow, ..Definition::new("shopify", "main") };
-        node.apply(Command::PutChannel { name: "a".into(), definition });
-        node.apply(Command::Claim { channel: "a".into(), node: 1 });
-        node.apply(common::movements(vec![request("1", MovementKind::Receipt, "MUG", stock)]));
+        node.put_channel("a", definition);
+        node.claim("a");
+        node.receive("1", "MUG", stock);
         node.apply(common::counted("MUG", stock));
         node.apply(common::map("MUG", &["a"]));
         node.now += DAY_MS;
-        let mut shop = Self { node, shown: 10, deliveries: 0 };
+        let mut shop = Self { node, store: MemoryShop::new(true), deliveries: 0 };
+        shop.store.set("MUG", 10);
         shop.run(5, true);
         shop
+    }
+
+    fn shown(&self) -> i64 {
+        self.store.shows("MUG")
     }
 
     /// Makes the due calls for some seconds. Without `settles`, their outcomes are lost.
     fn run(&mut self, seconds: u64, settles: bool) {
         for _ in 0..seconds {
             self.node.now += SECOND_MS;
-            let epoch = self.node.state.data().channels["a"].owner.unwrap().epoch;
-            let (reply, _) = self.node.apply(common::intend("a", epoch, "MUG"));
-            let Reply::Intended(mut steps) = reply else { panic!("{reply:?}") };
-            let (intent, read) = (self.node.index, self.shown);
-            let (revision, result) = match steps.pop().map(|intended| intended.step) {
-                None => continue,
-                Some(PushStep::Observe) => (0, Settled::Observed(read)),
-                Some(PushStep::Push { from, revision, .. }) if from != read => {
-                    (revision, Settled::Observed(read))
-                }
-                Some(PushStep::Push { quantity, revision, .. }) => {
-                    self.shown = quantity;
-                    (revision, Settled::Confirmed)
-                }
-            };
+            let Some(step) = self.node.intend("a", "MUG") else { continue };
+            let (intent, read) = (self.node.index, self.shown());
+            let (revision, result) = self.store.carry_out("MUG", &step, read);
             if settles {
-                self.node.apply(common::settle("a", (epoch, intent), "MUG", revision, result));
+                self.node.settle("a", intent, "MUG", revision, result);
             }
         }
     }
@@ -82,10 +73,10 @@ fn a_test_ends_by_itself_after_a_lost_push_and_a_sale() {
             let mut shop = Shop::new(shadow);
             assert_eq!(shop.lower(), Reply::Done);
             shop.run(1, !is_lost);
-            assert_eq!(shop.shown, 9);
+            assert_eq!(shop.shown(), 9);
             assert!(matches!(shop.lower(), Reply::Rejected(_)));
             let sold_at = shop.node.now;
-            shop.shown -= 2;
+            shop.store.add("MUG", -2);
             if is_lost {
                 shop.node.now += 60 * SECOND_MS;
                 shop.node.apply(Command::Claim { channel: "a".into(), node: 2 });
@@ -94,7 +85,7 @@ fn a_test_ends_by_itself_after_a_lost_push_and_a_sale() {
             shop.order(sold_at);
             shop.run(900, true);
             let (data, case) = (shop.node.state.data(), (shadow, is_lost, order_delay_s));
-            assert_eq!(shop.shown, 8, "{case:?}");
+            assert_eq!(shop.shown(), 8, "{case:?}");
             assert_eq!(data.listing("a", "MUG").unwrap().push.test_push(), None, "{case:?}");
             assert!(data.drifts.by_listing.entries().is_empty(), "{case:?}");
             assert_eq!(data.channels["a"].pushed.is_none(), shadow, "{case:?}");
@@ -109,7 +100,7 @@ fn an_edit_during_a_test_in_shadow_mode_stays() {
         let mut shop = Shop::new(true);
         assert_eq!(shop.lower(), Reply::Done);
         shop.run(5, true);
-        shop.shown = typed;
+        shop.store.set("MUG", typed);
         shop.node.apply(Command::Read { channel: "a".into(), listing: "MUG".into() });
         for serial in 1..=30 {
             shop.run(30, true);
@@ -121,6 +112,6 @@ fn an_edit_during_a_test_in_shadow_mode_stays() {
             );
             shop.node.apply(Command::Segment(segment(1, serial, vec![polled])));
         }
-        assert_eq!(shop.shown, typed + 1);
+        assert_eq!(shop.shown(), typed + 1);
     }
 }

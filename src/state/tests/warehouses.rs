@@ -3,13 +3,12 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use memory_shop::MemoryShop;
 use proptest::prelude::*;
-use state::Reply;
 use state::allocation::policy::{Each, Preorders, WHOLE_PPM};
 use state::allocation::{Mode, Policy};
 use state::channel::Definition;
-use state::command::reply::PushStep;
-use state::command::{Command, MovementRequest, Settled, SkuSettings};
+use state::command::{Command, MovementRequest, SkuSettings};
 use state::ledger::MovementKind;
 
 use crate::common::{
@@ -75,7 +74,7 @@ struct World {
     is_listed: [[bool; 3]; 3],
     /// True for the shops that take the parts of a sold kit off sale.
     deducts: [bool; 3],
-    shown: [[i64; 3]; 3],
+    stores: [MemoryShop; 3],
     sold: [[i64; 3]; 3],
     /// All units that have come or will come.
     supplied: Shelves,
@@ -85,14 +84,14 @@ struct World {
 
 impl World {
     fn new(sells_from: [Vec<usize>; 3], is_listed: [[bool; 3]; 3], opening: Shelves) -> Self {
-        let node = Node { now: START, ..Node::default() };
-        let (deducts, shown, sold, supplied, webhooks) = Default::default();
+        let node = Node::started();
+        let (deducts, stores, sold, supplied, webhooks) = Default::default();
         let mut world = Self {
             node,
             sells_from,
             is_listed,
             deducts,
-            shown,
+            stores,
             sold,
             supplied,
             webhooks,
@@ -103,8 +102,8 @@ impl World {
             let sells_from =
                 sum.iter().filter(|_| sum.len() > 1).map(|n| WAREHOUSES[*n].into()).collect();
             let definition = Definition { sells_from, ..definition(WAREHOUSES[sum[0]]) };
-            world.node.apply(Command::PutChannel { name: name.into(), definition });
-            world.node.apply(Command::Claim { channel: name.into(), node: 1 });
+            world.node.put_channel(name, definition);
+            world.node.claim(name);
         }
         world.happens(Event::Weigh([1; 3]));
         for (warehouse, part) in (0..3).flat_map(|warehouse| [(warehouse, 0), (warehouse, 1)]) {
@@ -131,12 +130,13 @@ impl World {
 
     fn happens(&mut self, event: Event) {
         match event {
-            Event::Sell { shop, sku, units } if self.shown[shop][sku] >= units => {
-                self.shown[shop][sku] -= units;
+            Event::Sell { shop, sku, units } if self.shows(shop, sku) >= units => {
+                self.stores[shop].add(SKUS[sku], -units);
                 self.sold[shop][sku] += units;
                 if sku == 2 && self.deducts[shop] {
-                    for (shown, each) in self.shown[shop][..2].iter_mut().zip(TAKES[sku]) {
-                        *shown = (*shown - units * each).max(0);
+                    for (part, each) in TAKES[sku].into_iter().enumerate() {
+                        let left = (self.shows(shop, part) - units * each).max(0);
+                        self.stores[shop].set(SKUS[part], left);
                     }
                 }
                 self.webhooks[shop].push_back((sku, units));
@@ -173,37 +173,13 @@ impl World {
         }
     }
 
+    fn shows(&self, shop: usize, sku: usize) -> i64 {
+        self.stores[shop].shows(SKUS[sku])
+    }
+
     /// Reads or sets a listing, and keeps the sales since its last reading off. Returns false if nothing was due.
     fn push(&mut self, shop: usize, sku: usize) -> bool {
-        let epoch = self.node.state.data().channels[SHOPS[shop]].owner.unwrap().epoch;
-        let Reply::Intended(steps) =
-            self.node.apply(common::intend(SHOPS[shop], epoch, SKUS[sku])).0
-        else {
-            return false;
-        };
-        let (Some(intended), shown) = (steps.first(), &mut self.shown[shop][sku]) else {
-            return false;
-        };
-        let (revision, result) = match intended.step {
-            PushStep::Push { quantity, from, revision, .. } if from == *shown => {
-                *shown = quantity;
-                (revision, Settled::Confirmed)
-            }
-            PushStep::Push { quantity, from, revision, .. } => {
-                let read = *shown;
-                *shown = (quantity - (from - read).max(0)).max(0);
-                (revision, Settled::Followed { read, quantity: *shown })
-            }
-            PushStep::Observe => (0, Settled::Observed(*shown)),
-        };
-        self.node.apply(common::settle(
-            SHOPS[shop],
-            (epoch, self.node.index),
-            SKUS[sku],
-            revision,
-            result,
-        ));
-        true
+        self.node.push(SHOPS[shop], SKUS[sku], &mut self.stores[shop])
     }
 
     /// Lets all webhooks arrive, and all pushes be done.
@@ -221,7 +197,7 @@ impl World {
     fn can_ship(&self) -> bool {
         let mut ways = BTreeSet::from([self.supplied]);
         for (shop, sku) in (0..9).map(|n| (n / 3, n % 3)) {
-            for _ in 0..self.sold[shop][sku] + self.shown[shop][sku] {
+            for _ in 0..self.sold[shop][sku] + self.shows(shop, sku) {
                 let ship = |mut left: Shelves, warehouse: usize| {
                     left[warehouse] = [0, 1].map(|part| left[warehouse][part] - TAKES[sku][part]);
                     left[warehouse].iter().all(|units| *units >= 0).then_some(left)
@@ -251,7 +227,7 @@ proptest! {
         let mut world = World { deducts, ..World::new(sells_from, is_listed, opening) };
         for (n, event) in events.into_iter().enumerate() {
             world.happens(event);
-            prop_assert!(world.can_ship(), "after event {n}: {:?} sold, {:?} shown", world.sold, world.shown);
+            prop_assert!(world.can_ship(), "after event {n}: {:?} sold, {:?}", world.sold, world.stores);
         }
         world.happens(Event::Weigh([1; 3]));
         world.rest();
@@ -266,7 +242,7 @@ proptest! {
         for part in (0..2).filter(|_| world.is_listed.iter().all(|listed| !listed[2])) {
             let shops = (0..3).filter(|shop| world.is_listed[*shop][part]);
             let sold_from: BTreeSet<usize> = shops.clone().flat_map(|shop| world.sells_from[shop].clone()).collect();
-            let offered: i64 = shops.map(|shop| world.sold[shop][part] + world.shown[shop][part]).sum();
+            let offered: i64 = shops.map(|shop| world.sold[shop][part] + world.shows(shop, part)).sum();
             prop_assert_eq!(offered, sold_from.iter().map(|at| world.supplied[*at][part]).sum::<i64>());
         }
     }

@@ -589,7 +589,7 @@ pub fn commands(taste: Taste, most: usize) -> impl Strategy<Value = Vec<(Millis,
 
 /// A node with channels, ready for random commands.
 pub fn node() -> Node {
-    let mut node = Node { now: START, ..Node::default() };
+    let mut node = Node::started();
     let modes = [EditMode::Overwrite, EditMode::Accept, EditMode::Ask];
     let shops = CHANNELS.into_iter().zip(modes);
     let shops =

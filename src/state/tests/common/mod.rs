@@ -16,6 +16,7 @@ pub mod words;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use memory_shop::MemoryShop;
 use state::allocation::policy::{Buffer, Each, Weights};
 use state::allocation::{Mode, Policy};
 use state::channel::Definition;
@@ -97,6 +98,11 @@ impl Default for Node {
 }
 
 impl Node {
+    /// A new cluster at the time [`START`].
+    pub fn started() -> Self {
+        Self { now: START, ..Self::default() }
+    }
+
     pub fn apply(&mut self, command: Command) -> (Reply, Effects) {
         self.index += 1;
         let stamp = Stamp { index: self.index, now: self.now };
@@ -124,6 +130,22 @@ impl Node {
         self.state = State::new(data);
     }
 
+    pub fn put_channel(&mut self, name: &str, definition: Definition) {
+        self.apply(Command::PutChannel { name: name.into(), definition });
+    }
+
+    /// Makes node 1 the owner of a channel, and returns its epoch.
+    pub fn claim(&mut self, channel: &str) -> u64 {
+        let (reply, _) = self.apply(Command::Claim { channel: channel.into(), node: 1 });
+        let Reply::Claimed { epoch } = reply else { panic!("{reply:?}") };
+        epoch
+    }
+
+    /// Commits a receipt at `main`, whose request has this id.
+    pub fn receive(&mut self, id: &str, sku: &str, units: i64) {
+        self.apply(movements(vec![request(id, MovementKind::Receipt, sku, units)]));
+    }
+
     /// Commits a new event of a channel.
     pub fn deliver(&mut self, channel: &str, facts: Vec<Fact>) {
         let event = delivery(&format!("event {}", self.index), channel, self.now, facts);
@@ -136,6 +158,26 @@ impl Node {
         let (reply, _) = self.apply(intend(channel, self.epoch(channel), sku));
         let Reply::Intended(mut steps) = reply else { panic!("{reply:?}") };
         steps.pop().map(|next| next.step)
+    }
+
+    /// Commits the owner's outcome of a listing, for the intent at this index.
+    pub fn settle(
+        &mut self,
+        channel: &str,
+        intent: u64,
+        sku: &str,
+        revision: u64,
+        result: Settled,
+    ) {
+        self.apply(settle(channel, (self.epoch(channel), intent), sku, revision, result));
+    }
+
+    /// Carries out the step that is due for a listing, and commits its outcome. Returns false if none is due.
+    pub fn push(&mut self, channel: &str, sku: &str, shop: &mut MemoryShop) -> bool {
+        let Some(step) = self.intend(channel, sku) else { return false };
+        let (revision, result) = shop.carry_out(sku, &step, shop.shows(sku));
+        self.settle(channel, self.index, sku, revision, result);
+        true
     }
 
     /// The epoch of a channel's owner, or 0.

@@ -1,10 +1,10 @@
 //! A ledger with the actions of a merchant.
 
+use memory_shop::MemoryShop;
 use state::changes::{
     ChangeHeader, ChangeKind, ChangeRows, ChangeStep, CountedLevel, ReceivedLine, is_count,
 };
-use state::command::reply::PushStep;
-use state::command::{ApiRequest, Command, Fact, MovementRequest, Settled, SkuSettings};
+use state::command::{ApiRequest, Command, Fact, MovementRequest, SkuSettings};
 use state::ledger::{Level, Movement, MovementKind};
 use state::notices::NoticeEvent;
 use state::order::LineImage;
@@ -24,14 +24,15 @@ pub(super) struct Warehouse {
     /// The movements, each with its log index.
     history: Vec<(u64, Movement)>,
     deliveries: u64,
-    /// The quantity of `CUP` at the channel `market`.
-    shown: i64,
+    /// The channel `market`, which sells `CUP`.
+    market: MemoryShop,
 }
 
 impl Warehouse {
     pub(super) fn new(node: Node) -> Self {
         let node = Node { now: START, ..node };
-        let mut new = Self { node, feed: None, history: Vec::new(), deliveries: 0, shown: 0 };
+        let market = MemoryShop::new(true);
+        let mut new = Self { node, feed: None, history: Vec::new(), deliveries: 0, market };
         for name in ["shop", "market"] {
             new.apply(Command::PutChannel { name: name.into(), definition: definition("main") });
         }
@@ -187,17 +188,12 @@ impl Warehouse {
     fn sync_market(&mut self) {
         self.apply(Command::Claim { channel: "market".into(), node: 1 });
         self.apply(Command::Read { channel: "market".into(), listing: "CUP".into() });
-        let epoch = self.node.state.data().channels["market"].owner.unwrap().epoch;
+        let epoch = self.node.epoch("market");
         while let Reply::Intended(steps) = self.apply(common::intend("market", epoch, "CUP"))
             && let Some(next) = steps.first()
         {
-            let (revision, result) = match next.step {
-                PushStep::Push { quantity, from, revision, .. } if from == self.shown => {
-                    self.shown = quantity;
-                    (revision, Settled::Confirmed)
-                }
-                _ => (0, Settled::Observed(self.shown)),
-            };
+            let (revision, result) =
+                self.market.carry_out("CUP", &next.step, self.market.shows("CUP"));
             self.apply(common::settle("market", (epoch, self.node.index), "CUP", revision, result));
         }
     }
@@ -205,7 +201,7 @@ impl Warehouse {
     /// Lowers `CUP` at the market by hand, and waits for the drift.
     pub(super) fn edit_market(&mut self, units: i64) {
         self.sync_market();
-        self.shown -= units;
+        self.market.add("CUP", -units);
         self.sync_market();
         self.node.now += 3_700_000;
         self.report("market", Fact::Looked { began: self.node.now });

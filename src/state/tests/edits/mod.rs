@@ -5,14 +5,14 @@ mod writes;
 
 use memory_shop::{MemoryShop, OrderChange};
 use proptest::prelude::*;
-use state::allocation::Mode;
 use state::allocation::policy::Each;
+use state::allocation::{Mode, Policy};
 use state::changes::{
     ChangeHeader, ChangeRows, ChangeStep, CountedLevel, FeedEvent, FeedSettings, FeedSource,
 };
 use state::channel::Definition;
 use state::command::reply::PushStep;
-use state::command::{Command, Fact, Outcome, Settled};
+use state::command::{Command, Fact, Outcome, Settled, StockCount};
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, SECOND_MS};
 use state::listing::{Listing, ReadingTerms};
@@ -43,21 +43,16 @@ impl Shops {
     }
 
     fn of_kind(kind: &str, edits: EditMode, sku_count: usize, units: i64) -> Self {
-        let node = Node { now: START, ..Node::default() };
+        let node = Node::started();
         let (sku, skus, stores, orders) = Default::default();
         let mut shops = Self { node, sku, skus, stores, orders };
         for name in SHOPS {
             let definition = Definition { edits, ..Definition::new(kind, "main") };
-            shops.node.apply(Command::PutChannel { name: name.into(), definition });
-            shops.node.apply(Command::Claim { channel: name.into(), node: 1 });
+            shops.node.put_channel(name, definition);
+            shops.node.claim(name);
         }
         for sku in (0..sku_count).map(|n| format!("P-{n}")) {
-            shops.node.apply(common::movements(vec![request(
-                &sku,
-                MovementKind::Receipt,
-                &sku,
-                units,
-            )]));
+            shops.node.receive(&sku, &sku, units);
             shops.node.apply(common::counted(&sku, units));
             shops.node.apply(common::map(&sku, &SHOPS));
             for store in &mut shops.stores {
@@ -116,9 +111,7 @@ impl Shops {
     }
 
     fn receive(&mut self, units: i64) {
-        let receipt =
-            request(&self.node.index.to_string(), MovementKind::Receipt, &self.sku, units);
-        self.node.apply(common::movements(vec![receipt]));
+        self.node.receive(&self.node.index.to_string(), &self.sku, units);
     }
 
     fn poll(&mut self, shop: usize) {
@@ -129,12 +122,7 @@ impl Shops {
 
     fn step(&mut self, shop: usize, sku: &str) -> bool {
         self.node.now += 1;
-        let Some(step) = self.node.intend(SHOPS[shop], sku) else { return false };
-        let read = self.stores[shop].shows(sku);
-        let (revision, result) = self.stores[shop].carry_out(sku, &step, read);
-        let intent = (self.node.epoch(SHOPS[shop]), self.node.index);
-        self.node.apply(common::settle(SHOPS[shop], intent, sku, revision, result));
-        true
+        self.node.push(SHOPS[shop], sku, &mut self.stores[shop])
     }
 
     fn sync(&mut self) {
@@ -153,6 +141,18 @@ impl Shops {
             (0..2).for_each(|shop| self.poll(shop));
         }
         self.sync();
+    }
+
+    /// Rests for longer than any channel but eBay takes to list an order.
+    fn wait(&mut self) {
+        (0..8).for_each(|_| self.rest());
+    }
+
+    fn count(&mut self, units: i64) {
+        let id = self.node.index.to_string();
+        let mut count = request(&id, MovementKind::Adjustment, &self.sku, 0);
+        count.count = Some(StockCount { units, index: u64::MAX });
+        self.node.apply(common::movements(vec![count]));
     }
 
     fn decide(&mut self, accept: bool) {
@@ -178,6 +178,24 @@ impl Shops {
 
     fn change(&mut self, step: ChangeStep) {
         self.node.apply(Command::Change { step, token: None });
+    }
+
+    /// Imports a count that confirms the stock, from this feed if there is one.
+    fn import_count(&mut self, feed: Option<&str>) {
+        let feed = feed.map(Into::into);
+        self.change(ChangeStep::Begin(ChangeHeader { rows: 1, feed, ..ChangeHeader::default() }));
+        let count = self.node.state.data().standing_count(&self.sku, "main");
+        let seen = count.map_or(0, |count| count.index);
+        let (id, sku, location) = ("1".into(), self.sku.clone(), "main".into());
+        let row = CountedLevel { id, sku, location, difference: 0, seen, at: None };
+        let rows = ChangeRows::Levels(vec![row]);
+        self.change(ChangeStep::Piece { change: self.node.index, through: 1, rows });
+    }
+
+    /// Replaces the policy, and rests.
+    fn follow(&mut self, policy: Policy) {
+        self.node.apply(common::put_policies(vec![policy]));
+        self.rest();
     }
 
     fn hold(&mut self, shop: usize, quantity: i64) -> Reply {
@@ -542,8 +560,7 @@ fn a_listing_that_shows_a_part_is_asked_about() {
     capped.max = Each::All(5);
     for (policy, shown) in [(capped, 10), (policy(Mode::Split, &weights, &[]), 7)] {
         let mut shops = Shops::new(Accept);
-        shops.node.apply(common::put_policies(vec![policy]));
-        shops.rest();
+        shops.follow(policy);
         shops.edit(0, 2);
         assert_eq!(shops.drifts(), [(-3, Some(AskReason::Partial))]);
         assert_eq!((shops.available(), shops.shown().iter().sum()), (10, shown));
@@ -570,8 +587,7 @@ fn safety_stock_stays_on_top_of_any_typed_number_but_zero() {
     for is_written in [false, true] {
         let mut shops = Shops::new(Accept);
         let buffered = policy(Mode::Shared, &[("a", 1), ("b", 1)], &[("a", 2)]);
-        shops.node.apply(common::put_policies(vec![buffered]));
-        shops.rest();
+        shops.follow(buffered);
         for (typed, level) in [(0, 0), (20, 22), (5, 7)] {
             if is_written {
                 shops.write(0, typed, state::command::WriteOrigin::Person);
@@ -589,8 +605,7 @@ fn a_question_includes_the_safety_stock() {
     for (mode, sold, meanwhile) in [(Ask, 0, 0), (Accept, 2, 18)] {
         let mut shops = Shops::new(mode);
         let buffered = policy(Mode::Shared, &[("a", 1), ("b", 1)], &[("a", 2)]);
-        shops.node.apply(common::put_policies(vec![buffered]));
-        shops.rest();
+        shops.follow(buffered);
         shops.edit(0, 0);
         assert_eq!(shops.shown(), [0; 2]);
         shops.decide(true);
@@ -645,25 +660,7 @@ fn a_feed_overrules_every_answer_for_the_shop() {
         follows_private_redirects: false,
     };
     shops.change(ChangeStep::Feed("3pl".into(), FeedEvent::Put(settings)));
-    shops.change(ChangeStep::Begin(ChangeHeader {
-        rows: 1,
-        feed: Some("3pl".into()),
-        ..ChangeHeader::default()
-    }));
-    let seen = shops.node.state.data().standing_count("P-0", "main").map_or(0, |count| count.index);
-    let row = CountedLevel {
-        id: "1".into(),
-        sku: "P-0".into(),
-        location: "main".into(),
-        difference: 0,
-        seen,
-        at: None,
-    };
-    shops.change(ChangeStep::Piece {
-        change: shops.node.index,
-        through: 1,
-        rows: ChangeRows::Levels(vec![row]),
-    });
+    shops.import_count(Some("3pl"));
     shops.edit(0, 30);
     shops.decide(true);
     shops.assert(10, &[(20, Some(AskReason::Managed))]);
@@ -720,9 +717,7 @@ fn a_count_ends_the_withholding() {
     for units in [3, 7, 10] {
         let mut shops = Shops::new(Ask);
         shops.edit(0, 5);
-        let mut count = request("recount", MovementKind::Adjustment, &shops.sku, 0);
-        count.count = Some(state::command::StockCount { units, index: u64::MAX });
-        shops.node.apply(common::movements(vec![count]));
+        shops.count(units);
         shops.rest();
         shops.assert(units, &[]);
     }
@@ -754,16 +749,13 @@ fn a_sale_during_the_push_that_finds_an_edit_hides_nothing() {
     shops.rest();
     shops.receive(501);
     shops.overwrite(0, 40);
-    let (sku, epoch) =
-        (shops.sku.clone(), shops.node.state.data().channels["a"].owner.unwrap().epoch);
-    let (reply, _) = shops.node.apply(common::intend("a", epoch, &sku));
-    let Reply::Intended(steps) = reply else { panic!("{reply:?}") };
-    let PushStep::Push { quantity, revision, .. } = steps[0].step else { panic!("{steps:?}") };
+    let step = shops.node.intend("a", &shops.sku);
+    let Some(PushStep::Push { quantity, revision, .. }) = step else { panic!("{step:?}") };
     shops.sell(0, 2);
     shops.overwrite(0, quantity);
     shops.node.now += 300;
     let followed = Settled::Followed { read: 40, quantity };
-    shops.node.apply(common::settle("a", (epoch, shops.node.index), &sku, revision, followed));
+    shops.node.settle("a", shops.node.index, &shops.sku, revision, followed);
     shops.poll(0);
     shops.rest_and_confirm();
     assert_eq!(shops.available(), 539);
@@ -791,11 +783,11 @@ impl Shops {
     fn during_push(&mut self, happen: impl FnOnce(&mut Self)) {
         let step = self.node.intend("a", &self.sku).unwrap();
         assert!(matches!(step, PushStep::Push { .. }), "{step:?}");
-        let (intent, read) = ((self.node.epoch("a"), self.node.index), self.shown()[0]);
+        let (intent, read) = (self.node.index, self.shown()[0]);
         happen(self);
         self.node.now += 300;
         let (revision, result) = self.stores[0].carry_out(&self.sku, &step, read);
-        self.node.apply(common::settle("a", intent, &self.sku, revision, result));
+        self.node.settle("a", intent, &self.sku, revision, result);
     }
 }
 
@@ -846,13 +838,11 @@ fn a_confirmed_restock_is_awaited_once_and_alone() {
     for mode in [Mode::Shared, Mode::Split] {
         for is_during_push in [true, false] {
             let mut shops = Shops::of_kind("shopify", Ask, 1, 40);
-            shops.node.apply(common::put_policies(vec![policy(mode, &[("a", 1), ("b", 1)], &[])]));
-            shops.rest();
+            shops.follow(policy(mode, &[("a", 1), ("b", 1)], &[]));
             (0..2).for_each(|_| shops.sell(0, 1));
             shops.rest();
             let cancel = |shops: &mut Shops, order: usize, restocks: bool| {
-                let change = OrderChange::Cancel { restocks };
-                let mut fact = shops.stores[0].change(order, change, shops.node.now).unwrap();
+                let mut fact = shops.cancel(order, restocks);
                 let Fact::Image { traits, .. } = &mut fact else { panic!("{fact:?}") };
                 *traits = OrderTraits { is_restocked: restocks, ..Default::default() }.boxed();
                 shops.deliver(0, vec![fact]);
@@ -860,17 +850,17 @@ fn a_confirmed_restock_is_awaited_once_and_alone() {
             if is_during_push {
                 shops.receive(10);
                 let step = shops.node.intend("a", &shops.sku).unwrap();
-                let intent = (shops.node.epoch("a"), shops.node.index);
+                let intent = shops.node.index;
                 cancel(&mut shops, 0, true);
                 let PushStep::Push { quantity, from, revision, .. } = step else { panic!() };
                 shops.overwrite(0, quantity);
                 let result = Settled::Followed { read: from + 1, quantity };
-                shops.node.apply(common::settle("a", intent, &shops.sku, revision, result));
+                shops.node.settle("a", intent, &shops.sku, revision, result);
             } else {
                 cancel(&mut shops, 0, true);
                 cancel(&mut shops, 1, false);
             }
-            (0..8).for_each(|_| shops.rest());
+            shops.wait();
             assert_eq!(shops.drifts(), [], "{mode:?}, {is_during_push}");
         }
     }
@@ -885,13 +875,12 @@ fn a_restock_that_a_reading_may_include_is_not_awaited() {
     shops.sell(0, 3);
     shops.poll(0);
     assert_eq!(shops.node.intend("a", &shops.sku), Some(PushStep::Observe));
-    let intent = (shops.node.epoch("a"), shops.node.index);
-    let cancel = OrderChange::Cancel { restocks: true };
-    let mut fact = shops.stores[0].change(0, cancel, shops.node.now).unwrap();
+    let intent = shops.node.index;
+    let mut fact = shops.cancel(0, true);
     let Fact::Image { traits, .. } = &mut fact else { panic!("{fact:?}") };
     *traits = OrderTraits { is_restocked: true, ..Default::default() }.boxed();
     shops.deliver(0, vec![fact]);
-    shops.node.apply(common::settle("a", intent, &shops.sku, 0, Settled::Observed(9)));
+    shops.node.settle("a", intent, &shops.sku, 0, Settled::Observed(9));
     shops.rest();
     shops.assert(9, &[]);
 }
@@ -924,10 +913,14 @@ impl Shops {
         }
     }
 
+    /// Cancels an order of the first shop, and returns its webhook.
+    fn cancel(&mut self, order: usize, restocks: bool) -> Fact {
+        self.stores[0].change(order, OrderChange::Cancel { restocks }, self.node.now).unwrap()
+    }
+
     /// Cancels the first shop's first order. Returns its webhook, which states the restock.
     fn restock_first_order(&mut self) -> Fact {
-        let restock = OrderChange::Cancel { restocks: true };
-        let mut fact = self.stores[0].change(0, restock, self.node.now).unwrap();
+        let mut fact = self.cancel(0, true);
         let Fact::Image { traits, .. } = &mut fact else { panic!("{fact:?}") };
         traits.get_or_insert_default().is_restocked = true;
         fact
@@ -935,8 +928,7 @@ impl Shops {
 
     /// Ends a stalled push with a reading.
     fn give_up(&mut self, revision: u64) {
-        let (intent, read) = ((self.node.epoch("a"), revision), Settled::Observed(self.shown()[0]));
-        self.node.apply(common::settle("a", intent, &self.sku, revision, read));
+        self.node.settle("a", revision, &self.sku, revision, Settled::Observed(self.shown()[0]));
         self.sync();
     }
 
@@ -973,11 +965,11 @@ fn a_crossed_sale_that_is_cancelled_during_a_reading_is_no_edit() {
     shops.sell(0, 3);
     shops.poll(0);
     assert_eq!(shops.node.intend("a", &shops.sku), Some(PushStep::Observe));
-    let intent = (shops.node.epoch("a"), shops.node.index);
+    let intent = shops.node.index;
     shops.node.now += 3 * SECOND_MS;
     let cancelled = shops.restock_first_order();
     shops.deliver(0, vec![cancelled]);
-    shops.node.apply(common::settle("a", intent, &shops.sku, 0, Settled::Observed(10)));
+    shops.node.settle("a", intent, &shops.sku, 0, Settled::Observed(10));
     shops.rest();
     shops.assert(10, &[]);
 }
@@ -1030,16 +1022,15 @@ fn the_reading_of_a_second_lost_push_counts_for_the_first() {
     let (mut shops, first) = Shops::stalled(Ask, -1);
     shops.sell(0, 1);
     shops.poll(0);
-    let epoch = shops.node.epoch("a");
-    shops.node.apply(common::settle("a", (epoch, first), &shops.sku, first, Settled::Observed(9)));
+    shops.node.settle("a", first, &shops.sku, first, Settled::Observed(9));
     shops.change_elsewhere(-2);
     let step = shops.node.intend("a", &shops.sku);
     let Some(PushStep::Push { from: 8, quantity: 6, revision, .. }) = step else {
         panic!("{step:?}")
     };
     shops.overwrite(0, 6);
-    let mut report =
-        common::settle("a", (epoch, revision), &shops.sku, revision, Settled::Observed(6));
+    let intent = (shops.node.epoch("a"), revision);
+    let mut report = common::settle("a", intent, &shops.sku, revision, Settled::Observed(6));
     let Command::Settle { outcomes, .. } = &mut report else { panic!("{report:?}") };
     let result = Settled::Adapted { read: 9, quantity: 6 };
     outcomes.insert(0, Outcome { result, ..outcomes[0].clone() });
@@ -1214,7 +1205,7 @@ fn a_restock_may_land_on_a_lost_lowering() {
         shops.node.now += 3 * SECOND_MS;
         let cancelled = earlier.unwrap_or_else(|| shops.restock_first_order());
         shops.deliver(0, vec![cancelled]);
-        (0..8).for_each(|_| shops.rest());
+        shops.wait();
         assert_eq!((shops.shown(), shops.drifts()), ([if is_earlier { 8 } else { 6 }; 2], drifts));
     }
 }
@@ -1347,8 +1338,7 @@ fn a_sale_that_a_restock_hides_is_no_part_of_an_edit() {
         shops.sync();
         shops.node.now += 3 * SECOND_MS;
         shops.sell(0, units);
-        let cancel = OrderChange::Cancel { restocks: true };
-        let cancelled = shops.stores[0].change(0, cancel, shops.node.now).unwrap();
+        let cancelled = shops.cancel(0, true);
         let mut reports = [vec![cancelled], std::mem::take(&mut shops.orders[0])];
         reports.rotate_left(usize::from(is_sale_first));
         for facts in reports {
@@ -1374,8 +1364,7 @@ fn a_skipped_restock_leaves_an_older_sale_in_the_edit() {
     shops.sync();
     // Any sooner, the reading of the edit could include the restock.
     shops.node.now += 3 * SECOND_MS;
-    let cancel = OrderChange::Cancel { restocks: false };
-    let cancelled = shops.stores[0].change(0, cancel, shops.node.now).unwrap();
+    let cancelled = shops.cancel(0, false);
     shops.deliver(0, vec![cancelled]);
     shops.rest_and_confirm();
     shops.assert(528, &[]);
@@ -1401,8 +1390,7 @@ fn a_certain_restock_that_no_reading_shows_is_an_edit() {
         let mut shops = Shops::new(Accept);
         shops.sell(0, 2);
         shops.rest();
-        let cancel = OrderChange::Cancel { restocks: false };
-        let mut cancelled = shops.stores[0].change(0, cancel, shops.node.now).unwrap();
+        let mut cancelled = shops.cancel(0, false);
         let Fact::Image { traits, .. } = &mut cancelled else { unreachable!() };
         *traits = OrderTraits { is_restocked, ..Default::default() }.boxed();
         shops.deliver(0, vec![cancelled]);

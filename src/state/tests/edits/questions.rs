@@ -1,19 +1,16 @@
 //! Promise: a question holds a number, its missing units stay off sale until evidence, and accepting it is a count.
 
-use memory_shop::OrderChange;
 use state::Reply;
 use state::allocation::policy::Each;
 use state::allocation::{Exposures, Mode};
-use state::changes::{ChangeHeader, ChangeRows, ChangeStep, CountedLevel};
-use state::command::{Command, StockCount};
-use state::ledger::MovementKind;
+use state::command::Command;
 use state::limits::{DAY_MS, MINUTE_MS, SECOND_MS};
 use state::listing::ListingId;
 use state::sync::drift::{AskReason, Drift, Drifts, Edit};
 use state::sync::edits::EditMode::{self, Accept, Ask, Overwrite};
 
 use super::Shops;
-use crate::common::{self, policy, request};
+use crate::common::{self, policy};
 
 impl Shops {
     fn answer(&mut self, question: usize, accept: bool) -> Reply {
@@ -21,18 +18,6 @@ impl Shops {
         let (reply, _) = self.node.apply(Command::Decide { drift, accept });
         self.sync();
         reply
-    }
-
-    /// Rests for longer than any channel but eBay takes to list an order.
-    fn wait(&mut self) {
-        (0..8).for_each(|_| self.rest());
-    }
-
-    fn count(&mut self, units: i64) {
-        let id = self.node.index.to_string();
-        let mut count = request(&id, MovementKind::Adjustment, &self.sku, 0);
-        count.count = Some(StockCount { units, index: u64::MAX });
-        self.node.apply(common::movements(vec![count]));
     }
 }
 
@@ -101,12 +86,7 @@ fn the_undo_of_an_acceptance_keeps_newer_numbers() {
 fn the_undo_of_a_count_brings_its_question_back() {
     let mut shops = Shops::with(Ask, 1, 10);
     shops.edit(0, 0);
-    shops.change(ChangeStep::Begin(ChangeHeader { rows: 1, ..ChangeHeader::default() }));
-    let seen = shops.node.state.data().standing_count("P-0", "main").map_or(0, |count| count.index);
-    let (id, sku, location) = ("1".into(), "P-0".into(), "main".into());
-    let row = CountedLevel { id, sku, location, difference: 0, seen, at: None };
-    let rows = ChangeRows::Levels(vec![row]);
-    shops.change(ChangeStep::Piece { change: shops.node.index, through: 1, rows });
+    shops.import_count(None);
     shops.rest();
     shops.assert(10, &[]);
     shops.undo();
@@ -148,8 +128,7 @@ fn another_link_returns_no_withheld_units_to_sale() {
 #[test]
 fn withheld_units_are_no_room_for_a_raise() {
     let mut shops = Shops::with(Ask, 1, 10);
-    shops.node.apply(common::put_policies(vec![policy(Mode::Split, &[("a", 1), ("b", 1)], &[])]));
-    shops.rest();
+    shops.follow(policy(Mode::Split, &[("a", 1), ("b", 1)], &[]));
     shops.set(0, 0);
     let sku = shops.sku.clone();
     for _ in 0..5 {
@@ -245,8 +224,7 @@ fn a_restock_withdraws_its_question() {
     let mut shops = Shops::new(Ask);
     shops.sell(0, 4);
     shops.rest();
-    let cancel = OrderChange::Cancel { restocks: true };
-    let cancelled = shops.stores[0].change(0, cancel, shops.node.now).unwrap();
+    let cancelled = shops.cancel(0, true);
     shops.set(0, 10);
     shops.sync();
     assert_eq!(shops.drifts(), [(4, None)]);
@@ -353,8 +331,7 @@ fn a_zero_ends_all_sales_of_a_capped_listing() {
     let mut shops = Shops::with(Ask, 1, 100);
     let mut capped = policy(Mode::Shared, &[("a", 1), ("b", 1)], &[]);
     capped.max = Each::All(5);
-    shops.node.apply(common::put_policies(vec![capped]));
-    shops.rest();
+    shops.follow(capped);
     shops.edit(0, 0);
     assert_eq!(shops.shown(), [0; 2]);
     shops.decide(true);
@@ -408,8 +385,7 @@ fn a_count_includes_an_earlier_restock() {
         let mut shops = Shops::of_kind(kind, Ask, 1, 10);
         shops.sell(0, 4);
         shops.wait();
-        let cancel = OrderChange::Cancel { restocks: true };
-        let cancelled = shops.stores[0].change(0, cancel, shops.node.now).unwrap();
+        let cancelled = shops.cancel(0, true);
         shops.set(0, 10);
         shops.sync();
         shops.answer(0, true);

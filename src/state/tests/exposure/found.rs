@@ -9,8 +9,7 @@ use super::{Fate, Op, World};
 fn what_was_put_back_before_a_lowering_is_not_put_back_twice() {
     // A sale arrives while a lowering is in flight, and its cancellation arrives after the lowering was confirmed. If
     // the unit counted as put back since then, the channel would show one too few for good.
-    let mut world = World::new(10, [1, 0, 0], [2, 1, 1], [false; 3]);
-    for op in [
+    let ops = [
         Op::Push { at: 1, fate: Fate::Answered },
         Op::Push { at: 2, fate: Fate::Answered },
         Op::Sell { at: 0, quantity: 1 },
@@ -21,18 +20,15 @@ fn what_was_put_back_before_a_lowering_is_not_put_back_twice() {
         Op::FeedLands { at: 0 },
         Op::Hear { at: 0, which: 2 },
         Op::List { at: 1, listed: false },
-    ] {
-        world.run(op).unwrap();
-    }
-    world.calm_down().unwrap();
+    ];
+    World::new(10, [1, 0, 0], [2, 1, 1], [false; 3]).run_to_rest(ops).unwrap();
 }
 
 #[test]
 fn what_is_sold_again_before_the_first_reading_counts() {
     // A listing is removed and listed again. A unit that was put back on sale there meanwhile is gone again before the
     // reading.
-    let mut world = World::new(1, [0, 0, 1], [1; 3], [false; 3]);
-    for op in [
+    let ops = [
         Op::List { at: 2, listed: false },
         Op::Sell { at: 2, quantity: 1 },
         Op::Hear { at: 2, which: 0 },
@@ -42,17 +38,14 @@ fn what_is_sold_again_before_the_first_reading_counts() {
         Op::Wait(14 * MINUTE_MS),
         Op::Sell { at: 2, quantity: 1 },
         Op::Push { at: 2, fate: Fate::Answered },
-    ] {
-        world.run(op).unwrap();
-    }
-    world.calm_down().unwrap();
+    ];
+    World::new(1, [0, 0, 1], [1; 3], [false; 3]).run_to_rest(ops).unwrap();
 }
 
 #[test]
 fn a_cancellation_does_not_shorten_what_a_feed_may_do() {
     // A feed may still be applied after a cancellation has arrived. Its quantity counts until the feed has ended.
-    let mut world = World::new(8, [0, 0, 3], [1; 3], [false, false, true]);
-    for op in [
+    let ops = [
         Op::Sell { at: 2, quantity: 3 },
         Op::Feed { at: 2 },
         Op::FeedLands { at: 2 },
@@ -61,18 +54,15 @@ fn a_cancellation_does_not_shorten_what_a_feed_may_do() {
         Op::Hear { at: 2, which: 0 },
         Op::Hear { at: 2, which: 0 },
         Op::Push { at: 2, fate: Fate::Answered },
-    ] {
-        world.run(op).unwrap();
-    }
-    world.calm_down().unwrap();
+    ];
+    World::new(8, [0, 0, 3], [1; 3], [false, false, true]).run_to_rest(ops).unwrap();
 }
 
 #[test]
 fn what_was_sold_late_and_put_back_before_a_reading_is_not_put_back_twice() {
     // A unit is sold and put back before a reading, which finds nothing. Then the cancellation arrives before its
     // order. If it counted as a unit put back since then, the channel would show one too few for good.
-    let mut world = World::new(4, [1, 4, 1], [1; 3], [false; 3]);
-    for op in [
+    let ops = [
         Op::Push { at: 1, fate: Fate::Answered },
         Op::Sell { at: 2, quantity: 1 },
         Op::Push { at: 0, fate: Fate::Answered },
@@ -86,17 +76,14 @@ fn what_was_sold_late_and_put_back_before_a_reading_is_not_put_back_twice() {
         Op::Hear { at: 2, which: 0 },
         Op::Lower(1),
         Op::Sell { at: 0, quantity: 2 },
-    ] {
-        world.run(op).unwrap();
-    }
-    world.calm_down().unwrap();
+    ];
+    World::new(4, [1, 4, 1], [1; 3], [false; 3]).run_to_rest(ops).unwrap();
 }
 
 #[test]
 fn units_in_doubt_free_the_others_once_all_orders_are_in() {
     // A lost lowering looks like a sale. When a poll shows that it was none, the other channels may have its units.
-    let mut world = World::new(3, [0, 1, 2], [1; 3], [false; 3]);
-    for op in [
+    let ops = [
         Op::Push { at: 2, fate: Fate::Lost },
         Op::Sell { at: 2, quantity: 1 },
         Op::Polled { at: 2 },
@@ -106,10 +93,8 @@ fn units_in_doubt_free_the_others_once_all_orders_are_in() {
         Op::Receive(1),
         Op::Wait(3 * MINUTE_MS),
         Op::Polled { at: 2 },
-    ] {
-        world.run(op).unwrap();
-    }
-    world.calm_down().unwrap();
+    ];
+    World::new(3, [0, 1, 2], [1; 3], [false; 3]).run_to_rest(ops).unwrap();
 }
 
 /// Runs the operations, and returns the quantities that the channels show.

@@ -112,7 +112,7 @@ type Checked = Result<(), String>;
 
 impl World {
     fn new(on_hand: i64, shown: [i64; 3], each: [i64; 3], plain: [bool; 3]) -> Self {
-        let mut node = Node { now: common::START, ..Node::default() };
+        let mut node = Node::started();
         let channels = NAMES.iter().zip(plain).map(|(name, plain)| {
             let compares = !plain;
             ((*name).into(), Definition { compares, ..definition("main") })
@@ -122,7 +122,7 @@ impl World {
             policies: vec![policy(Mode::Split, &[], &[])],
             locations: Vec::new(),
         });
-        node.apply(movements(vec![request("opening", MovementKind::Receipt, SKU, on_hand)]));
+        node.receive("opening", SKU, on_hand);
         for (name, each) in NAMES.iter().zip(each) {
             let sku = sold_as(each);
             let components = (each > 1).then(|| vec![(SKU.into(), each.into())]);
@@ -197,6 +197,12 @@ impl World {
             }
         }
         self.check()
+    }
+
+    /// Runs the operations, and then ends all faults.
+    fn run_to_rest(mut self, ops: impl IntoIterator<Item = Op>) -> Checked {
+        ops.into_iter().try_for_each(|op| self.run(op))?;
+        self.calm_down()
     }
 
     /// Sets the listings of a channel's SKU.
@@ -462,11 +468,7 @@ proptest! {
         each in prop_oneof![Just([1; 3]), [1..4i64, 1..4i64, 1..4i64]],
     ) {
         // A lost answer, a late push, a late sale or an uncounted kit could let two channels sell one unit.
-        let mut world = World::new(on_hand, shown, each, [false; 3]);
-        for op in ops {
-            world.run(op).map_err(TestCaseError::fail)?;
-        }
-        world.calm_down().map_err(TestCaseError::fail)?;
+        World::new(on_hand, shown, each, [false; 3]).run_to_rest(ops).map_err(TestCaseError::fail)?;
     }
 
     #[test]
@@ -476,11 +478,7 @@ proptest! {
         feeds in proptest::collection::vec(lost_feed(), 1..4),
     ) {
         // A feed that nobody waits for may land and sell out between two readings.
-        let mut world = World::new(on_hand, shown, [1; 3], [false; 3]);
-        for op in feeds.concat() {
-            world.run(op).map_err(TestCaseError::fail)?;
-        }
-        world.calm_down().map_err(TestCaseError::fail)?;
+        World::new(on_hand, shown, [1; 3], [false; 3]).run_to_rest(feeds.concat()).map_err(TestCaseError::fail)?;
     }
 
     #[test]
@@ -492,10 +490,6 @@ proptest! {
         plain in any::<[bool; 2]>(),
     ) {
         // A unit that counted forever would leave a channel short for good.
-        let mut world = World::new(on_hand, shown, each, [plain[0], plain[1], true]);
-        for op in ops {
-            world.run(op).map_err(TestCaseError::fail)?;
-        }
-        world.calm_down().map_err(TestCaseError::fail)?;
+        World::new(on_hand, shown, each, [plain[0], plain[1], true]).run_to_rest(ops).map_err(TestCaseError::fail)?;
     }
 }

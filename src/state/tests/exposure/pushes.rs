@@ -4,9 +4,7 @@ use super::*;
 
 impl World {
     pub(super) fn claim(&mut self, at: usize) {
-        let (reply, _) = self.node.apply(Command::Claim { channel: NAMES[at].into(), node: 1 });
-        let Reply::Claimed { epoch } = reply else { panic!("{reply:?}") };
-        self.markets[at].epoch = epoch;
+        self.markets[at].epoch = self.node.claim(NAMES[at]);
         // Nobody waits for a feed of the former owner.
         let feed = self.markets[at].feed.take();
         self.markets[at].late.extend(feed.filter(|(_, landed)| !landed).map(|(push, _)| push));
