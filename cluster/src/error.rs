@@ -8,7 +8,6 @@ use crate::durable;
 
 /// Why a node does not start. Each message says in one line what an operator must look at.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum NodeStartError {
     /// A setting is out of its bounds.
     #[error("{0}")]
@@ -99,7 +98,6 @@ pub enum RestoreError {
 
 /// Why a proposal or a barrier failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum ProposeError {
     /// The command was certainly not proposed: there is no leader, or the leader accepts no proposals. It is always
     /// safe to try again later.

@@ -30,7 +30,6 @@ pub enum Role {
 
 /// A node's view, as of its last event. On nodes other than the leader it may be out of date.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct NodeStatus {
     /// The node's id.
     pub id: u64,

@@ -39,7 +39,6 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Checks and repairs the files of one node.
 #[derive(Clone)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Scrubber {
     /// The node's Raft part and replica.
     pub cluster: ClusterMember,

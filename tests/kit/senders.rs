@@ -28,7 +28,6 @@ fn standard_secret() -> String {
 
 /// The way in which a sender signs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "each is named after its service or its scheme")]
 pub enum Scheme {
     Shopify,
     WooCommerce,
@@ -123,7 +122,6 @@ pub fn config(issuer: &Issuer) -> String {
 
 /// A request as it is sent.
 #[derive(Clone, Debug)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Sent {
     /// The path, which has the secret for some schemes.
     pub path: String,

@@ -49,7 +49,6 @@ pub struct ApiClient {
 
 /// Why a request failed.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum ClientError {
     /// The node cannot be reached, or the answer broke off.
     #[error("{node}: {reason}")]

@@ -27,10 +27,6 @@
 //! * A kind or a status is an [`OpenEnum`], because a later node may know more values. It needs a row in
 //!   `src/api/openapi/constraints.rs`, which adds the known values to its schema.
 #![forbid(unsafe_code)]
-#![expect(
-    missing_docs,
-    reason = "a doc comment is published in the OpenAPI document, and many fields need none"
-)]
 
 pub mod access;
 pub mod attention;

@@ -6,7 +6,6 @@ use crate::table::Table;
 use crate::{Document, FileOptions, LineError, Reading};
 
 /// A product.
-#[expect(missing_docs, reason = "the names say it")]
 pub struct ItemRow {
     pub sku: String,
     pub quantity: Option<i64>,

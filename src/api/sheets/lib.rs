@@ -57,7 +57,6 @@ pub enum Document<'a> {
 }
 
 /// A sheet of a workbook.
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Sheet {
     pub name: String,
     /// Its rows from the first on, empty ones too, as CSV with commas. Fractions are written by [`decimal`].
@@ -85,7 +84,6 @@ pub struct FileOptions<'a> {
 
 /// An error in a file, and what to do about it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct LineError {
     /// The line, or the row of a sheet, from 1.
     pub line: u64,

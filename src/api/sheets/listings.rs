@@ -26,7 +26,6 @@ const SETTINGS: [(&str, &str); 8] = [
 
 /// A listing of a SKU.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct ListingRow {
     /// The line number in the file.
     pub line: u64,

@@ -52,7 +52,6 @@ pub enum NameRole {
 
 /// A component of a kit.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct ComponentRow {
     /// The line number in the file.
     pub line: u64,

@@ -79,7 +79,6 @@ pub enum StockRows {
 
 /// A file of levels.
 #[derive(Default)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Levels {
     pub rows: Vec<LevelRow>,
     /// True if the quantities lack the units that are sold and not shipped.
@@ -109,7 +108,6 @@ pub struct LevelRow {
 
 /// A movement, with the fields that a request has.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the API describes them")]
 pub struct MovementRow {
     pub line: u64,
     pub id: Option<String>,

@@ -23,7 +23,6 @@ use crate::source::LedgerView;
 use crate::{KINDS, OrderSource, QuantityApi};
 
 /// Everything in which the kinds differ.
-#[expect(missing_docs, reason = "the names say it")]
 pub struct KindSpec {
     /// See [`ChannelKind::name`]. It is also the name of the kind's folder.
     pub(crate) name: &'static str,

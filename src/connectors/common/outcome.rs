@@ -159,7 +159,6 @@ impl<T> TimedResponse<T> {
 
 /// The address of a quantity on a channel.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct OfferAddress {
     pub sku: String,
     /// The channel's own id of the listing.

@@ -5,7 +5,6 @@ use std::{io, net::SocketAddr};
 /// Why a call on this crate failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum ShopError {
     /// The address could not be listened on.
     #[error("cannot listen on {address}")]

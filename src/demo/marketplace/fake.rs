@@ -17,7 +17,6 @@ use tokio::time::Instant;
 
 /// A request as the fake server received it.
 #[derive(Clone, Debug)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct FakeRequest {
     pub method: Method,
     /// The path and the query.
@@ -41,7 +40,6 @@ impl FakeRequest {
 }
 
 /// The server. It ends when it is dropped.
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Fake {
     pub url: String,
     asked: Arc<Mutex<Vec<FakeRequest>>>,

@@ -32,7 +32,6 @@ pub enum WebhookProgress {
 
 /// One request of a webhook.
 #[derive(Clone, Debug, Serialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Attempt {
     /// The start time.
     pub at_ms: Millis,
@@ -49,7 +48,6 @@ pub struct Attempt {
 /// The result of one request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum RequestOutcome {
     /// There was an answer with any status.
     Answered {
@@ -73,7 +71,6 @@ impl RequestOutcome {
 
 /// One quantity that the shop received.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct ReceivedPush {
     /// When the call arrived.
     pub at_ms: Millis,

@@ -17,7 +17,6 @@ const OUTAGE_EVERY_S: f64 = 1_500.0;
 
 /// An event at a marketplace, or a receipt.
 #[derive(Clone, Debug)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum Happening {
     /// A customer wants units.
     Wants {

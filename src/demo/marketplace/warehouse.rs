@@ -50,7 +50,6 @@ impl Bin {
 
 /// One order line that sold more units than existed, with data to find the cause.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Oversell {
     /// The time of the order.
     pub at_ms: Millis,

@@ -6,7 +6,6 @@ use crate::{Millis, Units};
 
 /// One SKU at one location of the ledger, with its own stock. That may lie in [several warehouses](crate::Judge::warehouses).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct JudgedItem {
     pub sku: String,
     /// The location in the ledger.
@@ -40,7 +39,6 @@ pub enum Webhook {
 
 /// An event for one item. Channels have the names that were given to [`Judge::new`](crate::Judge::new).
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum StockEvent {
     /// Stock was received.
     Received {

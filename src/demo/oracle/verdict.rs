@@ -234,7 +234,6 @@ pub fn percent(ppm: u64) -> String {
 
 /// An offer that shows a wrong quantity while nothing happens.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct WrongOffer {
     pub channel: String,
     pub kind: String,

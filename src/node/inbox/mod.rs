@@ -65,7 +65,6 @@ const QUOTA_JOURNAL: &[u8] = &[3];
 
 /// Position of a delivery in the inbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct InboxPosition {
     pub lane: Lane,
     /// The number of the segment in its lane.
@@ -73,7 +72,6 @@ pub struct InboxPosition {
 }
 
 /// A segment that waits for its commit.
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Written {
     /// When it became durable, by this node's clock.
     pub durable_ms: u64,

@@ -42,7 +42,6 @@ const WAITING: u32 = 1024;
 pub const DRAIN: Duration = Duration::from_secs(8);
 
 /// A socket that listens, with its TLS.
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Listener {
     pub socket: TcpListener,
     tls: ListenerTls,

@@ -12,7 +12,6 @@ use super::registry::MetricRegistry;
 use super::{OfChannel, of};
 
 /// The result of a channel's audits.
-#[expect(missing_docs, reason = "the names say it")]
 pub struct AuditCounts {
     pub channel: String,
     /// Its listings that showed their targets.

@@ -46,7 +46,6 @@ pub trait ClusterView: Clone + Send + Sync + 'static {
 
 /// This node's Raft part, and its replica.
 #[derive(Clone)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct ClusterMember {
     /// Commits commands.
     pub raft: Raft,

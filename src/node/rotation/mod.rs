@@ -33,7 +33,6 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// One node's part in rotations.
 #[derive(Clone)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Rotator {
     /// The node's config.
     pub config: Arc<Config>,

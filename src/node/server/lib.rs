@@ -84,7 +84,6 @@ pub struct Node {
 
 /// Why a node did not start. One line that says what to check.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum StartError {
     /// The node cannot listen on an address.
     #[error("cannot listen for {what} on {address}: {source}{}", listen_fix(source))]

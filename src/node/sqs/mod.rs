@@ -39,7 +39,6 @@ const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The address and credentials of a queue.
 #[derive(Clone, Debug)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct SqsSettings {
     /// The channel, for the log.
     pub channel: String,

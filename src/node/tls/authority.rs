@@ -22,7 +22,6 @@ const BRIDGE: &str = "Cross-certificate of a former CA:\n";
 
 /// A certificate and its key as PEM.
 #[derive(Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct PemPair {
     pub cert: String,
     /// Its private key. Never log it.

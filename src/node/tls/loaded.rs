@@ -42,7 +42,6 @@ impl Purpose {
 
 /// The state of one certificate.
 #[derive(Clone, Debug)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct CertificateStatus {
     pub purpose: Purpose,
     /// `None` while the first one is ordered.

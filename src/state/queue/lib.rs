@@ -114,7 +114,6 @@ impl MessageId {
 
 /// One topic.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Topic {
     /// Its number among all topics ever created. Never reused.
     pub number: u32,
@@ -173,7 +172,6 @@ pub struct Message {
 
 /// A message that will be published later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Delayed {
     /// When it will be published.
     pub at: Millis,
@@ -183,7 +181,6 @@ pub struct Delayed {
 
 /// A recurring message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Schedule {
     /// The cron expression, as the operator wrote it. Only the node can read it.
     pub cron: String,
@@ -223,7 +220,6 @@ pub struct Group {
 
 /// A message that a group has started and not finished.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct StartedMessage {
     /// Leases so far.
     pub attempts: u32,

@@ -23,7 +23,6 @@ pub struct QueueRequest {
 
 /// The kinds of requests. Appended only: the order of the variants is their encoding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum QueueRequestKind {
     /// Publishes messages. The first ones create the topic.
     Publish(Vec<Publish>),
@@ -124,7 +123,6 @@ impl QueueRequestKind {
 
 /// A message to be published.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Publish {
     pub lane: Lane,
     /// Messages of one key are leased one after the other.
@@ -152,7 +150,6 @@ pub enum From {
 
 /// A lease of one message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct LeaseId {
     /// Number of the group.
     pub group: u32,

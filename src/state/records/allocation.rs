@@ -42,7 +42,6 @@ impl SalesVelocity {
 
 /// A measurement of one listing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Measured {
     pub channel: String,
     /// The listing's [name](crate::listing::ListingKey::name) on the channel: the SKU, for the first listing there.

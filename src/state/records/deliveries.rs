@@ -30,7 +30,6 @@ pub struct Reload {
 
 /// A delivery that could not be applied. It stays in the list until somebody looks at it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct DeadLetter {
     pub reason: String,
     pub channel: String,

@@ -15,7 +15,6 @@ pub const ORDERS_TOPIC: &str = "orders.changed";
 
 /// The last sequence number of each topic. A message that its topic rejects uses one too, and so leaves a gap.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Sequences {
     pub stock: u64,
     pub orders: u64,
@@ -23,7 +22,6 @@ pub struct Sequences {
 
 /// The state of a SKU or an order after a command that changed it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct LedgerMessage {
     /// Its number in its topic, counted from 1 over both lanes.
     pub sequence: u64,
@@ -33,7 +31,6 @@ pub struct LedgerMessage {
 
 /// The subject of a message. Appended only.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum LedgerChange {
     Stock(StockChange),
     Order(OrderChange),
@@ -41,7 +38,6 @@ pub enum LedgerChange {
 
 /// A changed SKU.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct StockChange {
     pub sku: Id,
     /// The SKU that replaces it after a rename or a merge.
@@ -55,7 +51,6 @@ pub struct StockChange {
 
 /// The quantities of a [`Level`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct LevelState {
     pub location: Id,
     pub on_hand: i64,
@@ -68,7 +63,6 @@ pub struct LevelState {
 
 /// The fields of a [`Movement`] that explain a change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct MovementCause {
     pub kind: MovementKind,
     pub quantity: i64,
@@ -80,7 +74,6 @@ pub struct MovementCause {
 
 /// A changed order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct OrderChange {
     pub id: OrderId,
     pub cause: OrderCause,
@@ -102,7 +95,6 @@ pub enum OrderCause {
 
 /// The published part of an [`Order`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct OrderState {
     pub number: Option<Id>,
     pub stage: OrderStage,
@@ -114,7 +106,6 @@ pub struct OrderState {
 
 /// The published part of an [`OrderLine`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct LineState {
     pub id: Id,
     pub sku: Option<Id>,
@@ -127,7 +118,6 @@ pub struct LineState {
 
 /// The status that follows from an order alone. Appended only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum OrderStage {
     Open,
     History,

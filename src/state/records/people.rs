@@ -36,7 +36,6 @@ pub enum PersonRole {
 
 /// One person.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Person {
     /// The name with which they sign in, and which the history shows.
     pub name: String,
@@ -129,7 +128,6 @@ pub struct SignIn {
 
 /// What a person has shown to sign in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum Proof {
     /// The password with this hash.
     Password(String),

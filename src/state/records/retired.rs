@@ -1,5 +1,5 @@
 //! The layouts of [retired](formats::Retired) fields, by which decoders skip them in formats up to 5.
-#![expect(dead_code, missing_docs, reason = "the values are only skipped")]
+#![expect(dead_code, reason = "the values are only skipped")]
 
 use alloc::vec::Vec;
 

@@ -31,7 +31,6 @@ pub enum CheckoutStep {
 
 /// The units that a buyer is about to pay for.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Cart {
     /// The duration of the hold.
     pub for_ms: Millis,

@@ -18,7 +18,6 @@ use crate::quota::QuotaEvent;
 
 /// An event that a channel reports.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum Fact<T = String> {
     /// Lines of an order as the channel shows them.
     Image {

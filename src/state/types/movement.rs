@@ -130,7 +130,6 @@ impl Class {
 
 /// Stock that moved outside of any order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct StockMove {
     /// The channel's own id of the movement. If it comes twice, it moves stock once.
     pub id: String,

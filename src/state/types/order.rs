@@ -29,7 +29,6 @@ pub struct LineImage<T = String> {
 
 /// Units of one line that were cancelled, shipped or returned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct RemovalLine {
     /// The channel's id of this removal.
     pub id: String,
@@ -222,7 +221,6 @@ impl History {
 
 /// The number of an order on another channel.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct OriginalNumber {
     pub number: String,
     /// The text that says where the number comes from, in lower case: `amazon`, `_ebay_order_id`.

@@ -10,7 +10,6 @@ use crate::kit::Parts;
 
 /// An event of a holder's quotas.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct QuotaEvent {
     pub holder: Holder,
     /// Its number among all events of the holder: 1, 2, 3 …
@@ -28,7 +27,6 @@ pub struct QuotaEvent {
 
 /// The kinds of events.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum QuotaEventKind {
     /// The holder has a journal, and may be granted quotas.
     Opened,
@@ -118,7 +116,6 @@ impl QuotaEventKind {
 
 /// A holder of quotas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Holder {
     pub node: NodeId,
     /// The id of the journal on its disk: a random number, drawn when the disk was new.
@@ -127,7 +124,6 @@ pub struct Holder {
 
 /// One line of a reservation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct ReservedLine {
     pub sku: String,
     pub location: String,

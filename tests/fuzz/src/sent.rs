@@ -26,7 +26,6 @@ const NOW_MS: u64 = 1_795_186_800_000;
 
 /// A request, with the settings in its input.
 #[derive(Clone, Debug)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Sent<'a> {
     pub(crate) settings: Vec<(&'a str, &'a str)>,
     /// The method, POST by default.

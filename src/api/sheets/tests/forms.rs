@@ -1,5 +1,5 @@
 //! Promise: a file is read as its author meant it, or refused with the cause.
-#![allow(clippy::unwrap_used, missing_docs, reason = "tests fail by panicking")]
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 use stockraft_sheets::name::{guarded, unguarded};
 use stockraft_sheets::stock::{self, StockRows};

@@ -22,7 +22,6 @@ const DESCRIBED_BYTES_MAX: usize = 256 << 10;
 
 /// An answer with any status.
 #[derive(Clone, Debug)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct HttpResponse {
     /// The HTTP status.
     pub status: StatusCode,

@@ -26,7 +26,6 @@ pub struct KindGuide {
 }
 
 /// A key of [`ChannelSettings`] that a person is asked for.
-#[expect(missing_docs, reason = "the names say it")]
 pub struct PromptedKey {
     pub key: &'static str,
     /// Its name at the service, such as "Consumer key".
@@ -56,7 +55,6 @@ pub enum KeyNeed {
 
 /// A value that a person can choose for a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct KeyChoice {
     pub value: &'static str,
     /// The word that a person chooses.

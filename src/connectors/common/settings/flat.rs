@@ -71,7 +71,6 @@ const SCALARS: [&str; 15] = [
 /// Values by the keys of a `[[channel]]`, with dots: `api.base_url`, `odoo.locations.8`. Commas divide a list. `secret`
 /// is the one secret of its webhooks. A credential is its value: `env:` and `file:` mean nothing here.
 #[derive(Clone, Default)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct ChannelSettings {
     pub values: BTreeMap<String, String>,
     /// Keeps the tokens that replace `api.refresh_token`.

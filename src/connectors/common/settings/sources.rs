@@ -25,7 +25,6 @@ pub struct SnsConfig {
 /// Amazon's notifications through an SQS queue.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Sqs {
     /// The queue, `https://sqs.{region}.amazonaws.com/{account}/{name}`.
     pub queue_url: String,

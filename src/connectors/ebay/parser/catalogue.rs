@@ -28,7 +28,6 @@ const NO_ITEM: [u64; 5] = [25_702, 25_707, 25_708, 25_709, 25_710];
 
 /// An offer of an inventory item at a fixed price, which has or had a listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Offer {
     pub id: String,
     /// The number of its listing.
@@ -43,7 +42,6 @@ pub struct Offer {
 
 /// What the Inventory API knows of a SKU.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct InventoryItem {
     /// Its barcode; may be empty.
     pub barcode: String,

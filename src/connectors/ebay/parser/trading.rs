@@ -51,7 +51,6 @@ pub struct TradingError {
 
 /// A listing, with or without variations.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct TradingListing {
     /// Its item number.
     pub item: String,
@@ -108,7 +107,6 @@ pub struct Article {
 
 /// A name and its value, such as size and M. The Fulfillment API calls it aspect.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Specific {
     pub name: String,
     pub value: String,

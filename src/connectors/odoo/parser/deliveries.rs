@@ -31,7 +31,6 @@ pub struct DeliveryLists<T> {
 
 /// A `stock.picking`.
 #[derive(Clone, Debug, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Transfer {
     pub id: u64,
     /// Its reference.
@@ -56,7 +55,6 @@ impl Transfer {
 
 /// A move that has shipped units of a delivery, or is to ship them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct DeliveryMove {
     pub id: u64,
     /// The id of its transfer.

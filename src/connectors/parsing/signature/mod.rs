@@ -29,7 +29,6 @@ pub use token::PrefixedToken;
 
 /// A request as it arrived.
 #[derive(Clone, Copy, Debug)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct SignedRequest<'a> {
     pub method: &'a Method,
     /// Path and query, exactly as they were received.

@@ -21,7 +21,6 @@ pub const FIELDS: &str = "id,parent_id,type,status,name,sku,global_unique_id,man
 
 /// A product or a variation.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct ProductRow {
     pub id: u64,
     #[serde(default, deserialize_with = "json::or_default")]

@@ -11,7 +11,6 @@ use crate::{
 
 /// One webhook.
 #[derive(Clone, Debug, Serialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct SentWebhook {
     /// The shop's own id of it. Not every kind sends one.
     pub id: String,
@@ -30,7 +29,6 @@ pub struct SentWebhook {
 
 /// Counters. Each webhook counts once, and each request is an attempt.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[expect(missing_docs, reason = "the names say it; those that do not are explained")]
 pub struct Stats {
     pub orders: u64,
     pub units_sold: u64,

@@ -116,7 +116,6 @@ pub struct AnswerRate {
 ///
 /// [`ShopOptions::new`] has a channel without customers or faults. Use it with struct update syntax.
 #[derive(Clone, Debug)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct ShopOptions {
     /// The channel's name. Payloads contain it only as a title.
     pub name: String,

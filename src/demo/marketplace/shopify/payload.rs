@@ -24,7 +24,6 @@ pub struct ProductVariant {
 
 /// The body of `orders/create` and similar topics: the whole order in its current state.
 #[derive(Clone, Debug, Serialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct OrderPayload {
     /// The id of the order.
     pub id: u64,
@@ -104,7 +103,6 @@ impl OrderPayload {
 
 /// One line of an order.
 #[derive(Clone, Debug, Serialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct LineItem {
     /// The id of the line.
     pub id: u64,
@@ -167,7 +165,6 @@ impl LineItem {
 
 /// The body of `refunds/create`, and an entry of an order's `refunds`.
 #[derive(Clone, Debug, Serialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct RefundPayload {
     /// The id of the refund.
     pub id: u64,
@@ -265,7 +262,6 @@ impl RefundLine {
 
 /// The body of `fulfillments/create`, and an entry of an order's `fulfillments`.
 #[derive(Clone, Debug, Serialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct FulfillmentPayload {
     /// The id of the shipment.
     pub id: u64,
@@ -328,7 +324,6 @@ impl FulfillmentPayload {
 
 /// An edit of an order's lines by the merchant.
 #[derive(Clone, Debug)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct EditPayload {
     /// The id of the edit.
     pub id: u64,
@@ -373,7 +368,6 @@ impl EditPayload {
 
 /// The body of `inventory_levels/update`.
 #[derive(Clone, Debug, Serialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct InventoryLevel {
     /// The inventory item.
     pub inventory_item_id: u64,

@@ -108,7 +108,6 @@ impl WebhookTopic {
 
 /// One webhook: the signed body and the values of its headers.
 #[derive(Clone, Debug)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct SignedWebhook {
     pub topic: WebhookTopic,
     /// The domain of the shop.

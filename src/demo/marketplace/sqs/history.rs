@@ -6,7 +6,6 @@ use crate::clock::Millis;
 
 /// One event of a message. Events are never dropped, so the history grows with every receive.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct MessageEvent {
     pub at_ms: Millis,
     pub message_id: String,
@@ -16,7 +15,6 @@ pub struct MessageEvent {
 
 /// The kinds of events.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum MessageEventKind {
     /// A consumer received it.
     Received {

@@ -17,7 +17,6 @@ use crate::stock::returns::ReturnedGoods;
 
 /// A request that can be part of an action.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum ActionRequest {
     Movements(Movements),
     EditSku(String, Box<SkuSettings>),
@@ -87,7 +86,6 @@ impl ActionName {
 
 /// A return that an action has taken.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct TakenReturn {
     pub order: OrderId,
     pub goods: ReturnedGoods,

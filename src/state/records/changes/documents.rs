@@ -79,7 +79,6 @@ pub struct DocumentLine {
 
 /// Units that a transfer took from a location.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Departure {
     pub origin: Id,
     pub units: i64,
@@ -88,7 +87,6 @@ pub struct Departure {
 
 /// A departure with the SKU and the destination of its line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct LineDeparture {
     pub sku: String,
     pub location: String,
@@ -97,7 +95,6 @@ pub struct LineDeparture {
 
 /// An action on a document. It becomes one change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct DocumentCommand {
     pub reference: String,
     pub verb: DocumentVerb,
@@ -129,7 +126,6 @@ pub enum DocumentVerb {
 
 /// Units of a SKU at a destination.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct DocumentUnits {
     pub sku: String,
     pub location: String,
@@ -138,7 +134,6 @@ pub struct DocumentUnits {
 
 /// The effect of a change on a document, besides its movements.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct DocumentUndo {
     pub reference: String,
     /// `None` if the change created the document.

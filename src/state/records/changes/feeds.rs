@@ -45,7 +45,6 @@ impl FeedSource {
 /// The settings of a feed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "independent options")]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct FeedSettings {
     pub source: FeedSource,
     /// The time between two files.
@@ -65,7 +64,6 @@ pub struct FeedSettings {
 
 /// A source that sends its levels repeatedly, such as a warehouse or a supplier.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct StockFeed {
     pub settings: FeedSettings,
     /// When they were set.
@@ -129,7 +127,6 @@ pub struct HeldFile(#[serde(with = "crate::collections::bytes")] pub Vec<u8>);
 
 /// An event of a feed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum FeedEvent {
     /// A person sets it up or changes it.
     Put(FeedSettings),

@@ -14,7 +14,6 @@ use crate::skus::renames::Renames;
 
 /// The listings that a file names for a SKU on a channel. A single one with a new id replaces the first one there.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct SkuListings {
     /// The SKU, which may be new.
     pub sku: String,
@@ -25,7 +24,6 @@ pub struct SkuListings {
 
 /// One listing of a SKU.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct SkuListing {
     pub sku: String,
     pub channel: String,
@@ -34,7 +32,6 @@ pub struct SkuListing {
 
 /// The effect of one row of a mapping.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Mapped {
     pub added: Vec<SkuListing>,
     /// The listings that it removed or altered, each with the SKU that its id then stood for.

@@ -53,7 +53,6 @@ use crate::{Id, Key, Millis, Packed};
 
 /// A step of a change or of a feed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum ChangeStep {
     /// Begins a change, or goes on with an unfinished one of the same content.
     Begin(ChangeHeader),
@@ -78,7 +77,6 @@ pub enum ChangeStep {
 
 /// The rows of one piece.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum ChangeRows {
     /// Counts.
     Levels(Vec<CountedLevel>),
@@ -145,7 +143,6 @@ pub enum ChangeKind {
 
 /// The description of a change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct ChangeHeader {
     pub kind: ChangeKind,
     /// Its name for people, such as that of its file.
@@ -176,7 +173,6 @@ pub struct ChangeHeader {
 
 /// A change that was begun.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Change {
     pub header: ChangeHeader,
     /// The token that made it.

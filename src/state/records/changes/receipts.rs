@@ -79,7 +79,6 @@ pub struct ReceiptLine {
 
 /// The units of a line in one delivery.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Arrival {
     pub units: i64,
     /// When the last of them were booked.
@@ -95,7 +94,6 @@ pub struct Arrival {
 
 /// Units by which one file raised the total of a delivery.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct ArrivedBatch {
     pub units: i64,
     pub occurrence: Occurrence,
@@ -133,7 +131,6 @@ impl Arrival {
 
 /// The units that single movements have received of a SKU at a location, under one reference.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct SingleReceipts {
     pub units: i64,
     /// The cluster time at which the entry expires.
@@ -158,7 +155,6 @@ pub fn single_key([reference, sku, location]: [&str; 3]) -> Id {
 
 /// A line of a file. `None` leaves a total as it is.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct ReceivedLine {
     /// The SKU, which may be new.
     pub sku: String,

@@ -32,7 +32,6 @@ pub enum Setting {
 
 /// A setting of a channel. The fields are those of the command that sets it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum ChannelSetting {
     Definition(Box<Definition>),
     /// The reason of a person's pause, if there is one.
@@ -111,7 +110,6 @@ impl Setting {
 
 /// A setting that an action has changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct ChangedSetting {
     pub before: Setting,
     pub after: Setting,

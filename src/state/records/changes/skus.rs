@@ -31,7 +31,6 @@ pub struct SkuRow {
 
 /// The texts, components and status of a SKU, which a row can change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct SkuSnapshot {
     pub texts: SkuTexts,
     pub components: Parts,
@@ -44,7 +43,6 @@ pub type SkuNumbers = [Option<i64>; 2];
 
 /// The values of a SKU before and after a row.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Edited {
     pub sku: String,
     pub before: SkuSnapshot,

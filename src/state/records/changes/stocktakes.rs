@@ -14,7 +14,6 @@ use crate::{Id, Millis};
 
 /// A stocktake. Its id is the log index at which it was opened.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Stocktake {
     pub location: String,
     pub opened_by: Option<String>,
@@ -70,7 +69,6 @@ pub enum StocktakeStage {
 
 /// A request about a stocktake. None of them moves stock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum StocktakeRequest {
     /// Opens one. Without SKUs it covers the whole location.
     Open { location: String, skus: Vec<String> },
@@ -84,7 +82,6 @@ pub enum StocktakeRequest {
 
 /// The units of a SKU that one person has found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct ShelfCount {
     pub sku: String,
     pub units: i64,
@@ -95,7 +92,6 @@ pub struct ShelfCount {
 
 /// The treatment of a count whose SKU has one already.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum IfCounted {
     Reject,
     Add,
@@ -104,7 +100,6 @@ pub enum IfCounted {
 
 /// The decision to apply a stocktake as it was reviewed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct StocktakeApproval {
     pub stocktake: u64,
     pub revision: u64,

@@ -33,7 +33,6 @@ pub const WAITING: u32 = 1 << 31;
 
 /// Something that a change did.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum UndoRow {
     /// It set a level to a count of the time `at`.
     Count {
@@ -69,7 +68,6 @@ pub enum UndoRow {
 
 /// The part of a [`Movement`] that its opposite needs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Moved {
     pub kind: MovementKind,
     pub sku: String,
@@ -257,7 +255,6 @@ impl Changes {
 
 /// A row of a count.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct CountedLevel {
     /// The id of its movement.
     pub id: String,

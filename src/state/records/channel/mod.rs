@@ -84,7 +84,6 @@ impl Owner {
 
 /// A pause of the pushes to a channel.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Paused {
     /// When it began.
     pub since: Millis,
@@ -107,7 +106,6 @@ pub struct Spent {
 
 /// A channel in the replicated state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Channel {
     pub definition: Definition,
     /// Its owner, once a node has claimed it.

@@ -38,7 +38,6 @@ pub struct WebhookMove {
 
 /// A change of a [`WebhookRoute`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum RouteEvent {
     /// Replaces the addresses of a node.
     Addresses {

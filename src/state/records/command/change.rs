@@ -14,7 +14,6 @@ use crate::sync::drift::ShopDecision;
 /// A change that can be requested under an idempotency key: the command of the same name. It is a type of its own,
 /// because a command that contains any command could be nested without end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum RequestedChange {
     /// Listings: SKU, channel, listing.
     List(Vec<(String, String, ListingSpec)>),

@@ -57,7 +57,6 @@ pub use crate::command::movements::{MovementRequest, Movements, StockCount};
 
 /// One entry of the log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum Command {
     /// Deliveries that one inbox accepted together.
     Segment(Segment),
@@ -334,7 +333,6 @@ pub enum ApiRequest {
 
 /// An order that a person closes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct CloseOrder {
     pub channel: String,
     /// The channel's id of the order.
@@ -360,7 +358,6 @@ pub struct UnitsToHold {
 
 /// Units of one SKU to reserve.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct HoldLine {
     pub sku: String,
     /// Units.
@@ -417,7 +414,6 @@ pub struct CheckReport {
 
 /// Deliveries that were made durable together, in the order of their acceptance. `T` is the type of their [`Text`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Segment<T = String> {
     /// The inbox.
     pub origin: Origin,
@@ -455,7 +451,6 @@ pub struct Delivery<T = String> {
 
 /// The outcome of one push or reading.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Outcome {
     /// The listing's [name](crate::listing::ListingKey::name): its SKU, for the first listing of the SKU.
     pub sku: String,

@@ -19,7 +19,6 @@ pub struct Movements {
 
 /// One requested movement.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct MovementRequest {
     /// Hash of `id`.
     pub key: Key,

@@ -20,7 +20,6 @@ pub use queue::lane::Lane;
 
 /// The inbox that numbered a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Origin {
     pub node: NodeId,
     /// A random number, drawn at each process start.

@@ -24,7 +24,6 @@ use crate::{Key, Millis};
 
 /// The answer to a command. Appended only, like the commands.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum Reply {
     /// The command was carried out.
     Done,
@@ -94,7 +93,6 @@ pub enum RequestOutcome {
 
 /// Why a request is refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum RequestRejection {
     /// The request is invalid, for this reason.
     Invalid(String),
@@ -120,7 +118,6 @@ pub enum RequestRejection {
 
 /// A line for which there are not enough units.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Lacking {
     pub sku: String,
     /// The location with the most units, among those that were tried.
@@ -146,7 +143,6 @@ pub enum MovementOutcome {
 
 /// One listing's next step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Intended {
     /// The listing's [name](crate::listing::ListingKey::name): its SKU, for the first listing of the SKU.
     pub sku: String,
@@ -204,7 +200,6 @@ pub struct BodyToKeep {
 
 /// The stored content of a dead letter, or of a message. Appended only.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum StoredContent {
     /// The body, as it was received.
     Body(#[serde(with = "crate::collections::bytes")] Vec<u8>),
@@ -243,7 +238,6 @@ impl StoredContent {
 
 /// A confirmed push: from now on the channel shows the ledger's quantity.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Confirmed {
     pub channel: String,
     pub sku: String,

@@ -17,7 +17,6 @@ use crate::order::Order;
 
 /// The state of an ERP's database.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct ErpDatabase {
     /// The records by which a restore is noticed.
     pub marks: RecordMarks,

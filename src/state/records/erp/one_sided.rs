@@ -21,7 +21,6 @@ pub enum OneSided {
 
 /// The units about which a shop's order and an ERP disagree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct OneSidedUnits {
     pub event: OneSided,
     /// Above 0. A kit counts as its components, each rounded up.

@@ -183,7 +183,6 @@ impl LevelCount {
 
 /// A recent count of a level.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct RetainedCount {
     pub count: LevelCount,
     /// The counted SKU, if it was merged with another since. The count lacks the units of the other.
@@ -192,7 +191,6 @@ pub struct RetainedCount {
 
 /// A SKU, by the name that it had right after a log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct SkuAt {
     pub name: Id,
     /// The log index at which the SKU had this name.
@@ -201,7 +199,6 @@ pub struct SkuAt {
 
 /// The place of a movement among the counts of its level.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Occurrence {
     /// The first time at which a count includes it.
     pub at: Millis,
@@ -250,7 +247,6 @@ pub struct Comparison {
 
 /// Units that came or left (below zero) without a report of the ERP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct OtherMovement {
     /// When.
     pub at: Millis,
@@ -259,7 +255,6 @@ pub struct OtherMovement {
 
 /// One line of the ledger, with the level after it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Movement {
     /// Cluster time.
     pub time: Millis,

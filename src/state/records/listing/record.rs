@@ -16,7 +16,6 @@ use crate::{Millis, retired};
 
 /// A [`Listing`] as snapshots hold it. Only encoders and migrations use this type.
 #[derive(Debug, Default, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the parts of a listing document these values")]
 #[expect(clippy::struct_excessive_bools, reason = "the stored format has them")]
 pub struct ListingRecord<'a> {
     pub spec: Cow<'a, ListingSpec>,

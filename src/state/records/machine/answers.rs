@@ -16,7 +16,6 @@ use crate::{Key, Millis, Packed};
 
 /// The first answer to an idempotency key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct StoredResponse {
     /// Hash of the request.
     pub body: Key,

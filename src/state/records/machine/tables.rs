@@ -17,7 +17,6 @@ pub enum WhenFull {
 
 /// The use of one table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct TableUse {
     /// The table's name in metrics.
     pub name: &'static str,
@@ -73,7 +72,6 @@ impl TableUse {
 
 /// The use of a limit that is not that of a [table](TableUse). Usual work may reach most of these, so few have an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct LimitUse {
     /// The limit's name in metrics.
     pub name: &'static str,

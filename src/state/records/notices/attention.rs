@@ -34,7 +34,6 @@ pub struct Attention {
 
 /// An item of the list.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct ItemKey {
     /// The name of its code.
     pub code: String,
@@ -86,7 +85,6 @@ pub enum HandoverSignal {
 
 /// A fault that only one node sees.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct ReportedError {
     /// The work that fails.
     pub subject: NodeErrorSubject,
@@ -153,7 +151,6 @@ pub struct SendFailure {
 
 /// A change of [`Attention`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum AttentionEvent {
     /// Replaces the faults of a node.
     Faults {

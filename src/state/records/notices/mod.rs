@@ -10,7 +10,6 @@ use crate::Millis;
 
 /// An event that a person wants to know of.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Notice {
     /// Cluster time.
     pub time: Millis,
@@ -20,7 +19,6 @@ pub struct Notice {
 
 /// An event that began or ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum NoticeEvent {
     /// More units were sold from a location than are there.
     Shortfall {

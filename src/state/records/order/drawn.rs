@@ -30,7 +30,6 @@ pub struct LineUnits {
 
 /// The units that a line at a sum has at one location.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct DrawnUnits {
     /// The site of the sum.
     pub site: String,
@@ -41,7 +40,6 @@ pub struct DrawnUnits {
 
 /// A move of committed units from a location that ran short to another of their sum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct DrawnMove {
     pub site: String,
     pub from: String,

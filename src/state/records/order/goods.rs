@@ -21,7 +21,6 @@ use crate::stock::kits::Kits;
 
 /// Goods of a line besides its current ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct OtherGoods {
     pub sku: String,
     /// Its components at the sale, if it is a kit. They apply again if the line gets the SKU back.

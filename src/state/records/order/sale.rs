@@ -29,7 +29,6 @@ pub struct LinePart {
 
 /// The units of a SKU in a line, on a channel, or in the whole sale.
 #[derive(Clone, Copy, Default)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct SaleUnits {
     /// Ordered and not cancelled, with the shipped ones.
     pub net_ordered: i64,

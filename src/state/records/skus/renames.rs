@@ -56,7 +56,6 @@ struct GivenUpName {
 
 /// A name under which the history has movements of a SKU.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct PreviousSku {
     pub name: Id,
     /// Log index of the newest of these movements; 0 without one.

@@ -14,7 +14,6 @@ use crate::limits::SIDE_COUNTS_MAX;
 
 /// One of two SKUs, right before they were merged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct MergeSide {
     pub sku: SkuAt,
     /// The channel and the id of each listing.

@@ -12,7 +12,6 @@ use crate::{Id, Packed};
 
 /// The texts of a SKU. With `&str` they are read in place from their packed bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct SkuTexts<S = String> {
     pub name: SkuText<S>,
     pub barcode: SkuText<S>,

@@ -114,7 +114,6 @@ pub struct Quotas {
 
 /// Units to add to a holder's quota.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct QuotaGrant {
     pub holder: Holder,
     pub sku: String,

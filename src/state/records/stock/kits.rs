@@ -268,7 +268,6 @@ fn replace_part(parts: &mut Parts, from: &str, into: &str) {
 
 /// Open units of a kit that were sold with the same components.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct SoldKits {
     pub location: String,
     pub parts: Parts,

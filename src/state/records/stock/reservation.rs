@@ -17,7 +17,6 @@ use crate::limits::{RESERVATION_KEEP_MS, RESERVATION_TTL_MAX_MS, TIME_MAX};
 
 /// Units that are held for somebody.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct Reservation {
     /// The held units.
     pub lines: Vec<ReservedLine>,

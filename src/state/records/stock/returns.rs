@@ -20,7 +20,6 @@ pub struct ReturnedGoods {
 
 /// The returns that people have taken from one sale.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct SaleReturns {
     pub taken: Vec<ReturnedGoods>,
     /// Their units that no channel has restocked yet. A kit counts as its components.

@@ -27,7 +27,6 @@ const OVERLAPPING_PARTS: i64 = 4;
 
 /// The quantities that are right for a listing, without the units that its channel has set aside. `min <= max`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct TargetRange {
     pub min: i64,
     /// The highest: the target.

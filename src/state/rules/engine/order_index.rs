@@ -17,7 +17,6 @@ use crate::collections::ranks::{Member, RankIndex};
 
 /// A set of orders that the index lists.
 #[derive(Clone, Copy, Debug)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum OrderSet<'a> {
     /// Orders with units that are neither shipped nor cancelled.
     Open,

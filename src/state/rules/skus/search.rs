@@ -26,7 +26,6 @@ pub enum SkuOrder {
 
 /// The place of a SKU in a sorted list.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct SkuPosition {
     /// The value by which it is sorted; the lowest comes first.
     pub rank: i64,
@@ -35,7 +34,6 @@ pub struct SkuPosition {
 
 /// A request for one page of SKUs.
 #[derive(Clone, Debug, Default)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct SkuSearch<'a> {
     /// Words that must all be in the SKU, its name or its barcode, in any letter case.
     pub text: &'a str,

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 /// A record of an ERP. The default is none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct RecordMark {
     pub id: u64,
     /// When it was created, by the ERP's clock.

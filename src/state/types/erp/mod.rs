@@ -21,7 +21,6 @@ pub use stock::{FreeStock, OnHand, OpenMove, OrderedAmount};
 
 /// An event that only an ERP reports.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub enum ErpFact {
     /// The image of an order that is [marked](ErpOrigin) as a copy.
     Copy {

@@ -33,10 +33,6 @@ use crate::{
 
 /// A change that a channel may report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(
-    missing_docs,
-    reason = "`order` and `id` are ids in the book, `line` is an index in the order, `item` one in the book"
-)]
 pub enum ShopChange {
     /// A customer bought something.
     Placed { order: u64 },
@@ -87,7 +83,6 @@ pub enum SaleWay {
 /// An order as its shop keeps it.
 #[derive(Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a question of its own")]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct ShopOrder {
     /// Its id in the book.
     pub id: u64,

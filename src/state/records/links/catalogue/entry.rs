@@ -120,7 +120,6 @@ pub enum Hindrance {
 
 /// A link that comes back with its listing or its channel.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct RetainedLink {
     pub name: NamedSku,
     /// Log index of the newest rename of any SKU at that time.

@@ -110,7 +110,6 @@ pub struct Names {
 
 /// A stored SKU with spaces around it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names say it")]
 pub struct SpacedSku {
     pub sku: Id,
     /// True if its trimmed name is a SKU too. Otherwise that name stands for it.
