@@ -14,7 +14,6 @@ pub struct Skew {
 /// A reading of another voter's clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct VoterClock {
-    /// The voter's id.
     pub voter: u64,
     /// How far the voter's clock is ahead of this node's.
     pub ahead_ms: i64,

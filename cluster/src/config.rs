@@ -31,7 +31,6 @@ pub type Clock = Arc<dyn Fn() -> u64 + Send + Sync>;
 /// Returns the id of the node's cluster, if the state machine has one. Nodes with different ids refuse each other.
 pub type ClusterId = Arc<dyn Fn() -> Option<String> + Send + Sync>;
 
-/// The configuration of a node.
 #[derive(Clone)]
 pub struct ClusterConfig {
     /// This node. Its `peer` is the address that the others connect to.
@@ -52,9 +51,7 @@ pub struct ClusterConfig {
     /// The most bytes of entries in flight to one follower. Below bandwidth × round trip, the link is not fully used.
     /// A much higher value only fills queues.
     pub append_window_bytes: usize,
-    /// The wall clock.
     pub clock: Clock,
-    /// The id of the cluster.
     pub cluster_id: ClusterId,
     /// Set by the caller while it does no work, because its machine replays. Peers see it in their status.
     pub is_replaying: Arc<AtomicBool>,
@@ -83,17 +80,19 @@ pub struct PeerTls {
     pub key: Vec<u8>,
 }
 
-/// How fast a lost leader is noticed. The heartbeat must exceed the longest round trip between two members.
+/// The timeouts that decide how fast a lost leader is noticed. The heartbeat must exceed the longest round trip between
+/// two members.
 ///
-/// A follower stands for election when it has heard nothing for `election_ms_max`, in which nobody would vote for it,
-/// and then for a random time between the two. It waits longer for a leader that is far away (see `election`).
+/// A follower that hears nothing first waits `election_ms_max`, because nobody would vote for it earlier. It then waits
+/// a random time between `election_ms_min` and `election_ms_max`, and stands for election. It waits longer for a leader
+/// that is far away (see `election`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timing {
     /// The pause between heartbeats, and also the timeout for the answer to each.
     pub heartbeat_ms: u64,
-    /// The least of the random time, and the time in which voters must answer.
+    /// The lower bound of the random wait before an election, and the timeout for voters to respond.
     pub election_ms_min: u64,
-    /// The most of it.
+    /// The upper bound of the random wait before an election.
     pub election_ms_max: u64,
 }
 

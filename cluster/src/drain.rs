@@ -42,7 +42,8 @@ pub(crate) struct Drain {
     pub(crate) begun: CancellationToken,
     /// True once the leader's entries are refused.
     is_closed: AtomicBool,
-    /// Read from the check of new entries until Raft has queued them. A writer thus waits for those in between.
+    /// An append holds the read lock from its admission until Raft has queued its entries. Taking the write lock
+    /// therefore waits for all admitted appends.
     appending: Arc<RwLock<()>>,
     /// The other members that stop, and when they said so.
     stopping: Mutex<BTreeMap<u64, Instant>>,

@@ -105,11 +105,7 @@ pub enum ProposeError {
     Unavailable(String),
     /// The command is too large. It was certainly not proposed, and never will be.
     #[error("a command of {bytes} bytes is above the limit of {bytes_max}")]
-    TooLarge {
-        /// The size of the command.
-        bytes: usize,
-        bytes_max: usize,
-    },
+    TooLarge { bytes: usize, bytes_max: usize },
     /// The command may or may not be applied: the answer was lost or came too late. Try again only if the command is
     /// idempotent.
     #[error("outcome unknown: {0}")]

@@ -280,7 +280,7 @@ impl Leader {
         if metrics.borrow_watched().state != ServerState::Leader {
             return Err(LeaderRejection::NotLeader);
         }
-        // A leader takes no proposals while it waits for its heir.
+        // A leader takes no proposals during a transfer, so a transfer to a stopping node would stall the cluster.
         if self.drain.is_stopping(to) {
             return Err(LeaderRejection::Refused(format!("node {to} is stopping")));
         }

@@ -79,7 +79,6 @@ struct RaftInner {
     tls: Option<Tls>,
 }
 
-/// The reply to a proposal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProposalReply {
     /// The index of the command in the log.

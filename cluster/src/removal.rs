@@ -53,7 +53,6 @@ impl LeaderContact {
 /// A node's membership, as far as the node knows it.
 #[derive(Clone)]
 pub(crate) struct MembershipStatus {
-    /// True if the node was removed.
     pub(crate) removed: watch::Sender<bool>,
     /// The leader of the cluster that removed this node. Deliveries that the node accepted before its removal must
     /// still be proposed to it.
@@ -78,7 +77,7 @@ impl MembershipStatus {
     }
 }
 
-/// Keeps the standing up to date until Raft ends. Asks the peers if no leader was heard for `silence`.
+/// Keeps the node's membership status up to date until Raft ends. Asks the peers if no leader was heard for `silence`.
 pub(crate) async fn run(
     core: Core,
     peers: Arc<Peers>,

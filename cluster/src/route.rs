@@ -17,7 +17,6 @@ use crate::types::{Core, Member};
 /// The pause between two attempts while the leader is unreachable or being elected.
 const RETRY_PAUSE: Duration = Duration::from_millis(25);
 
-/// The current leader and its term.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Leadership {
     term: u64,

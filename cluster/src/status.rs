@@ -13,14 +13,12 @@ use crate::removal::LeaderContact;
 use crate::transport::peers::Peers;
 use crate::types::{Core, Member, Metrics, MetricsWatch};
 
-/// The current role of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
     /// Orders the commands.
     Leader,
     /// Votes, and follows a leader or waits for one.
     Follower,
-    /// Is a candidate in an election.
     Candidate,
     /// Follows a leader and has no vote.
     Learner,
@@ -31,7 +29,6 @@ pub enum Role {
 /// A node's view, as of its last event. On nodes other than the leader it may be out of date.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeStatus {
-    /// The node's id.
     pub id: u64,
     pub region: String,
     pub role: Role,
@@ -89,7 +86,6 @@ impl MemberStatus {
 /// The reason why a peer cannot be reached.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PeerFailure {
-    /// The reason in words.
     pub reason: String,
     /// True if one side refuses the certificate of the other.
     pub is_certificate: bool,

@@ -94,9 +94,7 @@ openraft::declare_raft_types!(
 
 /// openraft with this crate's log and state machine.
 pub(crate) type Core = openraft::Raft<TypeConfig, crate::machine::adapter::RaftAdapter>;
-/// Raft's metrics.
 pub(crate) type Metrics = openraft::RaftMetrics<TypeConfig>;
-/// A receiver of Raft's metrics.
 pub(crate) type MetricsWatch = openraft::alias::WatchReceiverOf<TypeConfig, Metrics>;
 pub(crate) type LogId = openraft::alias::LogIdOf<TypeConfig>;
 pub(crate) type Vote = openraft::alias::VoteOf<TypeConfig>;

@@ -48,16 +48,10 @@ pub enum CodecError {
         "format {found} is not known to this release, which reads formats {FIRST_FORMAT} to {FORMAT}: if a \
          later release wrote it, install that one"
     )]
-    Format {
-        /// The format byte that was found.
-        found: u8,
-    },
+    Format { found: u8 },
     /// More bytes follow than the value needs, so it is probably a value of another type.
     #[error("{count} bytes follow the end of the value")]
-    Trailing {
-        /// The number of extra bytes.
-        count: usize,
-    },
+    Trailing { count: usize },
     /// The bytes are not a value of this type, or claim more than [`LIMIT`].
     #[error("the value cannot be decoded: {0}")]
     Malformed(#[source] DecodeError),
@@ -110,7 +104,7 @@ impl EncodedList {
         self.items.extend_from_slice(item.get(1..).unwrap_or_default());
     }
 
-    /// Encodes a value that ends with an empty list, with this one in its place.
+    /// Encodes `value`, whose last field must be an empty list, with this list in place of the empty one.
     pub fn encode_in<T: Serialize>(&self, value: &T) -> Vec<u8> {
         let (head, count) = (encode(value), encode(&self.count));
         let fields = head.get(1..head.len().saturating_sub(1)).unwrap_or_default();
@@ -222,7 +216,7 @@ pub fn decode_from<T: DeserializeOwned>(from: &mut dyn Read) -> Result<T, CodecE
 
 /// The bytes of a value, of which bincode decodes the smallest parts.
 enum Input<'de, 'r> {
-    /// Its decoder counts the claims against [`LIMIT`].
+    /// A slice. Its decoder counts the lengths that the input claims against [`LIMIT`].
     Slice(DecoderImpl<Slice<'de>, Configuration<LittleEndian, Varint, Limit<LIMIT>>, ()>),
     Stream(Stream<'r>),
 }
@@ -307,7 +301,7 @@ impl Stream<'_> {
     /// Up to this many bytes are allocated before they have arrived.
     const BELIEVED_MAX: u64 = 64 * 1024;
 
-    // Inlined, it would enlarge the code for each field of a slice.
+    // Inlining this function would also enlarge the code that decodes each field from a slice.
     #[inline(never)]
     fn scalar<T: Decode<()>>(&mut self) -> Result<T, DecodeError> {
         bincode::decode_from_reader(self, standard())

@@ -39,7 +39,8 @@ pub fn decode_chunks<T: DeserializeOwned>(
 ) -> Result<(), CodecError> {
     let work = |waiting: Receiver<Vec<u8>>| {
         waiting.into_iter().try_for_each(|bytes| {
-            // A byte may claim 16 in memory. The decoder of streams is slower, and has no limit.
+            // One encoded byte may count as 16 bytes against `LIMIT`. So large values use the stream decoder, which is
+            // slower but has no limit.
             let is_small = bytes.len() < LIMIT / 16;
             if is_small { decode(&bytes) } else { decode_from(&mut bytes.as_slice()) }.map(&take)
         })

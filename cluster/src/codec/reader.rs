@@ -15,7 +15,6 @@ use super::{DecodeError, Input, Unsupported};
 
 type Result<T> = std::result::Result<T, DecodeError>;
 
-/// Reads one value.
 pub(super) struct ValueReader<'de, 'r> {
     pub(super) format: u8,
     pub(super) input: Input<'de, 'r>,

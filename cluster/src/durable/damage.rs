@@ -160,7 +160,7 @@ impl Db {
 /// Copies the files of a database. Returns false if the data changed meanwhile; otherwise a kill could have left this copy.
 fn copy_at_rest(dir: &Path, copy: &Path) -> io::Result<bool> {
     fs::create_dir(copy)?;
-    // The mark goes before the data, so that it is not ahead of them.
+    // Copy the mark before the data, so that the copied mark is not ahead of the copied data.
     for entry in fs::read_dir(dir)? {
         let name = entry?.file_name();
         if name == MARK || name.to_string_lossy().starts_with("snap.") {

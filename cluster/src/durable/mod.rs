@@ -92,7 +92,6 @@ pub enum DbError {
     /// The stored data is damaged.
     #[error("{} is corrupt: {what}", dir.display())]
     Corrupt {
-        /// The directory of the database.
         dir: PathBuf,
         /// The key, and what is wrong with it.
         what: String,
@@ -100,7 +99,6 @@ pub enum DbError {
     /// The key is so long that no value fits beside it. Nothing was written.
     #[error("a key of {key_bytes} bytes is too long for records of {record_bytes_max}")]
     KeyTooLong {
-        /// The length of the key.
         key_bytes: usize,
         /// The limit that [`RecordSize`] sets.
         record_bytes_max: usize,
@@ -110,9 +108,7 @@ pub enum DbError {
     Io {
         /// The operation that failed.
         what: &'static str,
-        /// The directory of the database.
         dir: PathBuf,
-        /// The error from the operating system.
         source: io::Error,
     },
 }
@@ -145,7 +141,6 @@ impl WriteBatch {
         self.0.insert(key.to_vec(), None);
     }
 
-    /// Returns true if there is nothing to write.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -427,7 +422,6 @@ impl Db {
         fs::read_dir(self.0.dir.join("blobs")).is_ok_and(|mut files| files.next().is_none())
     }
 
-    /// The directory of the database.
     #[must_use]
     pub fn dir(&self) -> &Path {
         &self.0.dir

@@ -99,7 +99,6 @@ impl LogDisk {
         self.0.journal.scrub()
     }
 
-    /// The value under a key.
     pub(super) fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, DbError> {
         Ok(self.0.journal.first(key, &after(key))?.map(|(_, value)| value))
     }

@@ -167,7 +167,6 @@ impl RaftLog {
         self.state().committed.map(|id| id.index)
     }
 
-    /// The last purged entry.
     pub(crate) fn purged(&self) -> Option<form::LogId> {
         self.state().purged.map(Into::into)
     }

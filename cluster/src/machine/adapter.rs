@@ -33,7 +33,6 @@ pub(crate) enum SnapshotData {
 /// How far the state machine has applied the log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct AppliedProgress {
-    /// The last applied index.
     pub(crate) index: Option<u64>,
     /// The cluster time.
     pub(crate) at_ms: u64,

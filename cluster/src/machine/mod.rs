@@ -8,7 +8,6 @@ mod applier;
 pub(crate) mod files;
 pub(crate) mod shared;
 
-/// One committed command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CommittedCommand<'a> {
     /// The command's index in the log. Indexes grow, with gaps, because Raft's own entries have indexes too.
@@ -101,8 +100,8 @@ pub trait SnapshotTransfer: Send + Sync {
         Ok(())
     }
 
-    /// Like [`import`](Self::import), for a backup from which a new cluster is founded. `plan` comes from the caller of
-    /// [`Raft::restore`](crate::Raft::restore). What the state makes of it is durable before any command is applied.
+    /// Like [`import`](Self::import), for a backup that bootstraps a new cluster. `plan` comes from the caller of
+    /// [`Raft::restore`](crate::Raft::restore). Its effects on the state are durable before any command is applied.
     fn found(&self, from: &mut dyn Read, local: &mut dyn Write, _plan: &[u8]) -> Result<(), Halt> {
         self.import(from, local)
     }

@@ -23,7 +23,6 @@ pub(crate) const PROTOCOL: u32 = formats::CURRENT as u32;
 /// The most entries that a [`Hint`] may name. openraft names up to 8.
 const HINT_IDS_MAX: u64 = 64;
 
-/// The purpose of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Purpose {
     /// Votes, heartbeats and clock readings, which are small and urgent.

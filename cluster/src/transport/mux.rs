@@ -23,12 +23,12 @@ use crate::status::PeerFailure;
 const WAITING_MAX: usize = 1024;
 /// Waiting calls are written together, up to this many bytes. Answers are read between two writes.
 const WRITE_BYTES: usize = 64 * 1024;
-/// A longer way to a peer counts after about so many pings.
+/// The smoothing divisor of the round-trip estimate: the estimate follows a longer round trip after about this many
+/// pings.
 const ROUND_TRIPS: u32 = 16;
 /// How long a connection that is replaced waits for its last answers.
 const DRAIN_MAX: Duration = Duration::from_secs(3);
 
-/// Why a call failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CallError {
     /// The call was never sent.
@@ -44,7 +44,7 @@ pub(crate) enum CallError {
 pub(crate) struct PeerHealth {
     pub(crate) reachable: bool,
     pub(crate) is_replaying: bool,
-    /// The shortest round trip of late. Longer ones tell of load rather than of distance.
+    /// The shortest recent round trip. Longer ones indicate load rather than distance.
     pub(crate) round_trip: Option<Duration>,
     pub(crate) clock: Option<ClockReading>,
 }
@@ -84,7 +84,7 @@ pub(crate) struct Setup {
     pub(crate) heartbeat: Duration,
     pub(crate) health: watch::Sender<PeerHealth>,
     pub(crate) failure: watch::Sender<Option<PeerFailure>>,
-    /// Ends the pause before the next attempt.
+    /// Signals that the peer has connected to this node, which ends the pause before the next dial.
     pub(crate) returned: watch::Receiver<()>,
     pub(crate) stop: CancellationToken,
 }
@@ -190,7 +190,7 @@ fn refuse(call: Option<WaitingCall>, error: &io::Error) {
     }
 }
 
-/// A round trip that falls at once and rises slowly.
+/// Returns the new round-trip estimate, which falls at once and rises slowly.
 fn closer(estimate: Duration, measured: Duration) -> Duration {
     measured.min(estimate + measured.saturating_sub(estimate) / ROUND_TRIPS)
 }

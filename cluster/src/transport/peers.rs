@@ -83,7 +83,6 @@ impl Peers {
         peer
     }
 
-    /// Returns the peer with this id, if it is known.
     pub(crate) fn find(&self, id: u64) -> Option<Arc<Peer>> {
         self.by_id.lock().get(&id).map(Arc::clone)
     }

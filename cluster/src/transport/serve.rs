@@ -39,7 +39,7 @@ const SERVED_MAX: usize = 256;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// At most one warning about faulty peers is logged in this time.
 const WARN_EVERY: Duration = Duration::from_secs(1);
-/// The same for refused certificates. Such a peer tries again each second, for days.
+/// At most one warning about refused certificates is logged in this time. Such a peer retries each second, for days.
 const REFUSED_EVERY: Duration = Duration::from_secs(60);
 
 pub(crate) struct Server {

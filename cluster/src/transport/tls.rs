@@ -16,7 +16,7 @@ use super::dns_name;
 use crate::config::PeerTls;
 use crate::error::NodeStartError;
 
-/// Both ends of it, for one node. Clones share them, so that all of them take renewed certificates.
+/// The TLS client and server settings of one node. Clones share them, so that renewed certificates apply to all clones.
 #[derive(Clone)]
 pub(crate) struct Tls(Arc<RwLock<TlsEnds>>);
 
@@ -62,8 +62,8 @@ impl Tls {
 }
 
 impl TlsEnds {
-    /// Reads the PEM files and refuses what could not work: no certificate, a key that is not its,
-    /// a certificate that is not for node `id`.
+    /// Reads the PEM files. Rejects a missing certificate, a key that does not match the certificate, and a certificate
+    /// that is not for node `id`.
     fn new(pem: &PeerTls, id: u64) -> Result<Self, NodeStartError> {
         let wrong = |what: &dyn std::fmt::Display| NodeStartError::Tls(what.to_string());
         let mut roots = RootCertStore::empty();

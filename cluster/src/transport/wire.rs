@@ -44,7 +44,6 @@ pub(crate) async fn greet<T: Serialize>(wire: &mut Wire, message: &T) -> io::Res
     wire.send(Bytes::from(frame)).await
 }
 
-/// Sends one message.
 pub(crate) async fn send<T: Serialize>(wire: &mut Wire, message: &T) -> io::Result<()> {
     wire.send(frame(message)).await
 }

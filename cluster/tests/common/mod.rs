@@ -248,8 +248,8 @@ impl Node {
         self.agree(id, command(id)).await
     }
 
-    /// Has a command committed exactly once. On a busy machine a leader may be silent for a second now and then, and
-    /// the outcome of a proposal is then unknown.
+    /// Proposes a command until it is committed, exactly once. On a busy machine a leader may be silent for a second
+    /// now and then, and the outcome of a proposal is then unknown.
     pub(crate) async fn agree(&self, id: u64, command: Vec<u8>) -> cluster::ProposalReply {
         let began = tokio::time::Instant::now();
         loop {

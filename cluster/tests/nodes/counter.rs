@@ -36,7 +36,7 @@ async fn proposals_on_any_node_are_applied_on_all() {
     dir.end(nodes).await;
 }
 
-// The inbox proposes what waits in the order in which it came. If that order were lost on the way, nearly everything
+// The inbox proposes its deliveries in their order of arrival. If that order were lost on the way, nearly all of them
 // would have to be proposed again, one round trip later.
 #[tokio::test(flavor = "multi_thread")]
 async fn proposals_that_are_made_together_keep_their_order() {

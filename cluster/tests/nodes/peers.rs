@@ -87,7 +87,7 @@ async fn whoever_is_not_who_it_says_stays_outside() {
     root.end(nodes).await;
 }
 
-// Certificates end on a day that nobody chose, and stopping a node for each is a risk of its own.
+// Certificates expire at inconvenient times, and restarting a node for each renewal is a risk of its own.
 #[tokio::test(flavor = "multi_thread")]
 async fn renewed_certificates_count_without_a_restart() {
     let root = Root::new();

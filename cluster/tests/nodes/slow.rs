@@ -86,7 +86,7 @@ async fn a_slow_replay_holds_back_reads_and_snapshots_but_not_the_start() {
     root.end(vec![node]).await;
 }
 
-// Its shops would not be polled, because it is reachable and nobody stands in for it.
+// A replaying member is reachable but does no work. If its peers did not know that, nobody would poll its shops.
 #[tokio::test(flavor = "multi_thread")]
 async fn peers_know_while_a_member_replays() {
     let root = Root::new();

@@ -243,8 +243,8 @@ impl Bench {
         Ok(())
     }
 
-    /// Applies one segment a millisecond until enough were measured. Returns how long each took, and for how much of
-    /// that the thread was running. The rest is the machine's doing.
+    /// Applies one segment a millisecond until enough were measured. Returns the elapsed time and the CPU time of each.
+    /// The machine causes the difference.
     fn paced(
         &mut self,
         mut enough: impl FnMut(usize, Duration) -> bool,

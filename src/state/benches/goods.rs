@@ -93,7 +93,6 @@ fn receipt(n: u64, (place, location): (u64, &str)) -> MovementRequest {
     )
 }
 
-/// The name of a SKU.
 pub(crate) fn sku(n: u64) -> String {
     format!("TEE-{n:09}")
 }

@@ -13,7 +13,6 @@ pub struct GroupBacklog {
     pub delayed: u64,
     /// Leased by a worker.
     pub leased: u64,
-    /// Dead letters.
     pub dead: u64,
     /// When the oldest unfinished message was published.
     pub since: Option<u64>,

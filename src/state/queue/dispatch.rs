@@ -15,7 +15,6 @@ use super::{BodyRef, BodyStore, Queue, Schedule, Topic};
 
 /// All topics, while a command changes them.
 pub struct QueueWork<'a> {
-    /// The stored topics.
     pub queue: &'a mut Queue,
     /// The indexes that are derived from them.
     pub lists: &'a mut QueueLists,

@@ -19,8 +19,8 @@ use super::{Group, MessageId, StartedMessage, StartedState};
 const URGENT_RUN: u32 = 8;
 
 impl TopicWork<'_> {
-    /// Leases messages to a worker of a group. With `once` the answer must be repeatable, so it contains no more runs
-    /// than can be kept.
+    /// Leases messages to a worker of a group. With `once` the response must be repeatable, so it is limited to as many
+    /// runs of consecutive messages as can be stored.
     pub(super) fn lease(
         &mut self,
         group: &str,
@@ -156,7 +156,7 @@ impl TopicWork<'_> {
         Some(Leased { lease, attempts, until, message })
     }
 
-    /// Leases nothing of a key until then. Its ready messages wait.
+    /// Stops leasing the messages of a key until `until`. Its ready messages are parked.
     fn close(&mut self, work: &mut GroupWork, key: u64, until: Millis) {
         let timer = Timer::Key { topic: self.topic.number, group: work.group.number, key };
         if let Some(before) = work.group.closed_keys.insert(key, until) {
@@ -242,7 +242,6 @@ impl TopicWork<'_> {
         }))
     }
 
-    /// Extends leases.
     pub(super) fn extend(
         &mut self,
         leases: &[LeaseId],

@@ -99,7 +99,6 @@ impl MessageId {
         }
     }
 
-    /// The lane in which the message was published.
     #[must_use]
     pub const fn lane(self) -> Lane {
         if self.0 & NORMAL == 0 { Lane::Urgent } else { Lane::Normal }
@@ -112,7 +111,6 @@ impl MessageId {
     }
 }
 
-/// One topic.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Topic {
     /// Its number among all topics ever created. Never reused.
@@ -270,7 +268,6 @@ impl Paged for StartedMessage {}
 impl Paged for GivenUpMessage {}
 
 impl Queue {
-    /// A topic by its name.
     #[must_use]
     pub fn topic(&self, name: &str) -> Option<&Topic> {
         self.topics.get(name).map(Arc::as_ref)
@@ -320,7 +317,6 @@ impl Queue {
 }
 
 impl Topic {
-    /// One of its lanes.
     #[must_use]
     pub const fn lane(&self, lane: Lane) -> &MessageLane {
         match lane {

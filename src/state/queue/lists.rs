@@ -10,7 +10,6 @@ use types::{Id, Millis};
 use super::lane::Lane;
 use super::{Group, MessageId, Queue, StartedMessage, StartedState, Topic};
 
-/// All derived lists.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QueueLists {
     /// By number of the topic.
@@ -47,7 +46,7 @@ pub(super) struct OfKey {
     pub(super) active: u32,
     /// Its ready messages.
     pub(super) ready: BTreeSet<MessageId>,
-    /// Messages that wait for these: urgent ones first, each lane in its order.
+    /// Messages that wait for the key's active messages: urgent ones first, each lane in its order.
     pub(super) parked: BTreeSet<MessageId>,
 }
 

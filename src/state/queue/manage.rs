@@ -13,7 +13,6 @@ use super::topic_work::{GroupWork, TopicWork};
 use super::{MessageId, Schedule};
 
 impl TopicWork<'_> {
-    /// Changes the settings of the topic.
     pub(super) fn change(&mut self, settings: TopicSettings) {
         let before = core::mem::replace(&mut self.topic.settings, settings);
         let rate_changed = before.rate != self.topic.settings.rate;

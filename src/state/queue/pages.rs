@@ -51,19 +51,16 @@ impl<T> Default for Pages<T> {
 }
 
 impl<T: Paged> Pages<T> {
-    /// Entries in the map.
     #[must_use]
     pub const fn len(&self) -> usize {
         self.len
     }
 
-    /// Returns true if there are no entries.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// The value of a number.
     #[must_use]
     pub fn get(&self, number: u64) -> Option<&T> {
         let page = self.pages.get(&(number / PAGE))?;
@@ -98,7 +95,6 @@ impl<T: Paged> Pages<T> {
         }
     }
 
-    /// Removes a value.
     pub fn remove(&mut self, number: u64) -> Option<T> {
         let page = self.pages.get_mut(&(number / PAGE))?;
         let position = page.position(number).ok()?;
@@ -183,7 +179,7 @@ impl<T: Paged> Page<T> {
     /// Updates its greatest rank, after an entry that may have had it is gone.
     fn update_rank(&mut self) {
         let last = self.entries.last().map_or(0, |(_, value)| value.rank());
-        // Mostly the last entry has it.
+        // The last entry usually has the greatest rank, which saves the scan.
         if last < self.top {
             self.top = self.entries.iter().map(|(_, value)| value.rank()).max().unwrap_or(0);
         }

@@ -137,7 +137,6 @@ impl TopicWork<'_> {
         id
     }
 
-    /// Drops a delayed message.
     pub(super) fn drop_delayed(&mut self, number: u64) {
         if let Some(delayed) = self.topic.delayed.remove(number) {
             let timer = super::lists::Timer::Delayed { topic: self.topic.number, number };

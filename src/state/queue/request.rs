@@ -15,9 +15,7 @@ use super::{Message, MessageId};
 pub struct QueueRequest {
     /// Hashes of the `Idempotency-Key` and of the request, if it has a key.
     pub idempotency: Option<(Key, Key)>,
-    /// The topic's name.
     pub topic: String,
-    /// The request.
     pub what: QueueRequestKind,
 }
 
@@ -44,7 +42,6 @@ pub enum QueueRequestKind {
         delay_ms: Option<Millis>,
         reason: String,
     },
-    /// Extends leases.
     Extend {
         leases: Vec<LeaseId>,
         /// How long they last from now.
@@ -55,11 +52,7 @@ pub enum QueueRequestKind {
     /// Deletes the topic and all that is in it.
     Delete,
     /// Creates a group at a position, or moves an existing one there.
-    Begin {
-        group: String,
-        /// The position.
-        from: From,
-    },
+    Begin { group: String, from: From },
     /// Deletes a group.
     Disband(String),
     /// Pauses the topic, or one key (by its hash), until it is resumed.
@@ -158,12 +151,11 @@ pub struct LeaseId {
     pub token: u64,
 }
 
-/// The answer to an [`QueueRequest`]. Appended only.
+/// The response to a [`QueueRequest`]. Variants may only be appended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum QueueResponse {
     /// The result for each published message.
     Published(Vec<Published>),
-    /// The leased messages.
     Leased(Vec<Leased>),
     /// For each lease: true if it was valid, false if it has expired.
     Done(Vec<bool>),
@@ -200,11 +192,8 @@ pub struct Leased {
 /// Why a request is refused. Appended only.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum QueueRejection {
-    /// There is no such topic.
     UnknownTopic,
-    /// There is no such group.
     UnknownGroup(String),
-    /// There is no such schedule.
     UnknownSchedule(String),
     /// The topic keeps as many messages or bytes as it may. Nothing of this request was taken.
     Full {

@@ -107,8 +107,8 @@ impl TopicSettings {
         Ok(())
     }
 
-    /// The delay after a number of failed attempts. It grows exponentially, and lies anywhere in the upper half, so
-    /// that messages that failed together do not come back together. `seed` stands for chance.
+    /// The delay after a number of failed attempts: exponential backoff with jitter. `seed` picks a value between half
+    /// and all of the full delay, so that messages that failed together are not retried together.
     #[must_use]
     pub fn backoff(&self, attempts: u32, seed: u64) -> Millis {
         let doublings = attempts.saturating_sub(1).min(40);

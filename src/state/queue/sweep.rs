@@ -198,7 +198,7 @@ impl Group {
         self.review.is_some() || self.has_void()
     }
 
-    /// Has a key checked again, and those after it.
+    /// Schedules a check of this key and of all later keys.
     pub(super) fn recheck_from(&mut self, key: u64) {
         self.review = Some(self.review.map_or(key, |from| from.min(key)));
     }

@@ -35,7 +35,8 @@ const FILE_BYTES_MAX: u64 = 32 << 20;
 #[derive(Debug)]
 pub(crate) struct Journal {
     dir: PathBuf,
-    /// Keys from this one on are few, and stay for long. Each new file repeats them, so that they keep no old file.
+    /// The first of the long-lived keys, of which there are few. Each new file repeats their records, so that old files
+    /// can be removed.
     lasting: &'static [u8],
     index: Mutex<Index>,
     newest: Mutex<NewestFile>,
@@ -169,7 +170,8 @@ impl Journal {
         self.newest.lock().sync().map_err(failed("cannot sync"))?;
         while let Some(number) = self.needless_file() {
             self.index.lock().current.remove(&number);
-            // Without a sync after each, a power loss could bring an older file back and not a newer one.
+            // Sync the directory after each removal. Otherwise a power loss could bring back an older file without the
+            // newer ones.
             let removed = fs::remove_file(self.dir.join(name(number)));
             removed.and_then(|()| sync_dir(&self.dir)).map_err(failed("cannot remove from"))?;
         }
@@ -219,7 +221,8 @@ impl Journal {
 }
 
 impl Drop for Journal {
-    /// Adds an empty frame, which says that the last real one was durable. Otherwise damage to it would pass for a cut.
+    /// Appends an empty frame, which records that the last real frame was durable. Otherwise damage to that frame would
+    /// look like an interrupted write.
     fn drop(&mut self) {
         let newest = self.newest.lock();
         if let Ok(frame) = frame(&WriteBatch::default(), newest.end, newest.synced) {
@@ -246,7 +249,8 @@ impl NewestFile {
 type Change = (Vec<u8>, Option<ValuePosition>);
 
 impl Index {
-    /// Adds the frames of a file as far as they can be read. Returns their last bytes, which none says were durable.
+    /// Indexes the readable frames of a file. Returns the range of their last bytes, which no frame confirms as
+    /// durable.
     fn add_file(&mut self, number: u64, bytes: &[u8]) -> Range<usize> {
         self.current.insert(number, 0);
         let (mut offset, mut synced) = (0, 0);

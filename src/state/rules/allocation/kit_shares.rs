@@ -107,7 +107,7 @@ impl Data {
         demands
     }
 
-    /// The units of some kits. All other kits keep theirs.
+    /// Computes the units that each of `kits` gets at each location. All other kits keep their units.
     fn divided<'a>(
         &self,
         kits: &'a BTreeSet<String>,
@@ -168,7 +168,7 @@ impl Engine {
             if self.data.kits.components(&sku).is_some() {
                 continue;
             }
-            // It may have been a kit.
+            // The SKU may have been a kit before this command.
             if self.data.kits.shares.get(&sku).is_some() {
                 self.data.kit_shares_mut().remove(&sku);
             }

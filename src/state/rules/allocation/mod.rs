@@ -93,7 +93,6 @@ pub enum RaiseLimit {
 pub struct Other {
     /// The listed SKU: the same, or a kit that contains it.
     pub sku: Id,
-    /// The listing's key.
     pub key: ListingKey,
     /// Units of stock that one unit of the listed SKU takes.
     pub each: Amount,
@@ -131,7 +130,7 @@ struct Sum {
 }
 
 impl Sum {
-    /// The sum is wider than its terms, so that subtracting one of them is exact.
+    /// Uses a wider integer than the terms, so that subtracting a term from the sum is exact.
     fn of(exposure: Option<i64>, each: Amount) -> Self {
         let units = i128::from(exposure.unwrap_or(0)) * each.ticks();
         Self { units, unknown: usize::from(exposure.is_none()), ..Self::default() }
@@ -289,8 +288,8 @@ impl Data {
         Some(allocation)
     }
 
-    /// Returns true if a listing shows less than nothing, and the ledger agrees that units are owed. To set it to 0
-    /// would make up stock there.
+    /// Returns true if a listing shows a negative quantity, and the ledger agrees that units are owed. Setting the
+    /// listing to 0 would create stock that does not exist.
     #[must_use]
     pub fn owes(&self, sku: &str, channel: &Channel, listing: &Listing) -> bool {
         let mut exposures = Exposures::default();
@@ -372,8 +371,9 @@ impl Data {
         Some((share, is_split))
     }
 
-    /// The units that a listing of a kit must give up. When stock falls, each listing falls to its own share. Beside
-    /// missing units or a kit that is not split, they may still show more than there is. Then the kits give way.
+    /// The units by which a kit's listing must be lowered. When stock falls, each listing falls to its own share. With
+    /// missing units, or beside a kit that is not split, the listings together may still exceed the stock. The kits are
+    /// then lowered further.
     fn gives_way(
         &self,
         listing_ref: (&str, &ListingKey),

@@ -28,7 +28,7 @@ use crate::{Id, Reply, limits};
 
 pub use records::allocation::SkuWalk;
 
-/// The whole for weights that have bounds: they are billionths.
+/// The value that stands for 100% in weights with a floor and a cap: they are in billionths.
 const SCALE: i128 = 1_000_000_000;
 
 /// A listing that shares a SKU.
@@ -269,7 +269,6 @@ pub(crate) fn have_same_locations(parts: &[SharingListing<'_>]) -> bool {
     parts.iter().all(|part| is_same(part.sources))
 }
 
-/// Sets the weights of the parts.
 fn weigh(policy: &Policy, parts: &mut [SharingListing]) {
     match &policy.weights {
         Weights::Fixed(named) => {

@@ -66,7 +66,8 @@ impl Component {
             .sum()
     }
 
-    /// The first turn for which the stock is too small, between one that it lasts for and the end.
+    /// The first turn in `from..end` for which the stock is too small; `None` if the stock lasts. The stock must cover
+    /// all turns before `from`.
     fn runs_out(&self, mut from: i128, mut end: i128, all: &[Turns]) -> Option<i128> {
         if self.taken_before(end, all) <= self.stock {
             return None;

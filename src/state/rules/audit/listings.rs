@@ -21,8 +21,8 @@ use crate::listings::resalable::{leave_room, resalable};
 use crate::names::NameSource;
 use crate::{Data, Engine, Id, Millis};
 
-/// A split kit or component may lack room for its share: in a sum, or beside a related SKU that is not split. It is then right with
-/// one in this many units of its share.
+/// A split kit or component may lack room for its share: in a sum, or beside a related SKU that is not split. The audit
+/// then accepts any quantity down to its target divided by this number.
 const OVERLAPPING_PARTS: i64 = 4;
 
 /// The quantities that are right for a listing, without the units that its channel has set aside. `min <= max`.

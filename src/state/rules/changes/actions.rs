@@ -40,7 +40,7 @@ type UndoRows = Result<Vec<UndoRow>, Permanence>;
 struct Effect {
     kind: ChangeKind,
     name: ActionName,
-    /// The object of a name for several such effects.
+    /// Replaces the object in the change's name if its effects have different objects, such as "several products".
     plural: &'static str,
     summary: String,
     undo: UndoRows,

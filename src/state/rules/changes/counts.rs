@@ -41,7 +41,8 @@ impl Data {
         })
     }
 
-    /// The index of the count that has replaced that of a change. It is right, whatever the ledger had before it.
+    /// The log index of the count that has superseded a change's count. That later count holds, whatever the ledger had
+    /// before it.
     pub(super) fn later_count(&self, row: &SkuAt, sku: &str, location: &str) -> Option<u64> {
         let mut counts = self.counts(sku, location);
         match self.position(&counts, row) {
@@ -106,7 +107,8 @@ impl Engine {
         if let Err(rejection) = self.record_difference(work, &movement) {
             return MovementOutcome::Rejected(rejection.reason().into());
         }
-        // An undo must bring the former count back. To keep that for each unchanged row of a feed would take all the room.
+        // An undo must restore the previous count. Storing that count for each unchanged row of a feed would use up the
+        // space for undo rows.
         let feed = self.data.feed_of(change);
         let is_repeat = *difference == 0 && feed.is_some() && feed == self.data.feed_of(index);
         let evidence = if let Some(feed) = feed.cloned() {

@@ -145,7 +145,7 @@ impl Engine {
         self.merge_stocktake_lines(work, from, into, plan.is_rename);
         if !plan.is_rename {
             work.shares.full.insert(into.clone());
-            // A count of one of them frees the listings of the other that waited for one.
+            // If either SKU was counted, resume the listings of the other one that waited for a count.
             for location in self.stock_mut(into).levels.keys().collect::<Vec<_>>() {
                 self.record_counted(work, into, &location);
             }

@@ -64,7 +64,6 @@ pub use records::changes::{
 };
 
 impl Engine {
-    /// Carries out a step.
     pub fn change_step(&mut self, work: &mut Work, step: ChangeStep) -> Reply {
         match step {
             ChangeStep::Begin(header) => Reply::Begun { change: self.begin(work, header) },

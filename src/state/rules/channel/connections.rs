@@ -224,7 +224,7 @@ impl Engine {
             Stage::Catalogue => data.catalogues.is_linked(name).then_some(Stage::Orders),
             Stage::Orders => channel.cursor.map(|_| Stage::Readings),
             Stage::Readings => {
-                // One that was live has older readings, which do not count.
+                // A channel that was live before has older readings, which do not count.
                 let waiting = if channel.pushed.is_some() {
                     self.due().count(name) > 0
                 } else {

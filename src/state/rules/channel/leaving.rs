@@ -27,7 +27,7 @@ impl Engine {
         let now = work.stamp.now;
         let since = channel.leaving.map_or(now, |leaving| leaving.since);
         let is_abandoned = abandon || channel.leaving.is_some_and(|leaving| leaving.is_abandoned);
-        // Nobody buys by what a channel of stock on hand shows.
+        // A channel that shows the stock on hand, such as an ERP, sells nothing by those quantities.
         let sells = !channel.definition.shows_on_hand();
         let open = if sells { self.counts(name).open } else { 0 };
         if open > 0 && !is_abandoned && !channel.definition.receives_pushes() {

@@ -179,7 +179,6 @@ impl CatalogueIndex {
 }
 
 impl Engine {
-    /// Counts of a channel's catalogue.
     #[must_use]
     pub fn catalogue_counts(&self, channel: &str) -> CatalogueCounts {
         self.catalogue.counts.get(channel).copied().unwrap_or_default()

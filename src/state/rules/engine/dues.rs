@@ -29,7 +29,6 @@ pub(crate) struct ListingIndexes {
     pub(crate) leaving: u64,
 }
 
-/// Counts of a channel's listings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ListingCounts {
     /// All listings, including those that are being removed.

@@ -109,7 +109,6 @@ impl Engine {
         }
     }
 
-    /// The replicated data.
     #[must_use]
     pub fn data(&self) -> &Data {
         &self.data
@@ -139,7 +138,6 @@ impl Engine {
         &self.dues.failures
     }
 
-    /// Counts of a channel's listings.
     #[must_use]
     pub fn counts(&self, channel: &str) -> ListingCounts {
         self.dues.counts(channel)

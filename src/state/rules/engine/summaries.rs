@@ -13,7 +13,7 @@ use crate::engine::data::Data;
 use crate::limits::ORDER_KEEP_MS;
 
 impl Data {
-    /// An order, or else what its summary tells of one of its lines.
+    /// The stored order, or else a partial order that is rebuilt from the summary of the order or of `line`.
     #[must_use]
     pub fn recognised_order(&self, order_id: &OrderId, line: &str) -> Option<Order> {
         if let Some(order) = self.orders.get(order_id) {
@@ -29,7 +29,7 @@ impl Data {
         })
     }
 
-    /// The meaning of the id of a requested movement that arrives with this content.
+    /// Tells whether a requested movement is new, a duplicate or a conflict, by its id and the hash of its content.
     pub(crate) fn movement_verdict(&self, key: &Key, body: &Key) -> KeyMeaning {
         let summary = self.summaries.get(Subject::Requested(key));
         match summary.filter(|summary| summary.time() + ORDER_KEEP_MS >= self.now) {

@@ -69,7 +69,7 @@ impl Work {
         };
     }
 
-    /// Lets a SKU continue the shortfalls of one that goes into it, so that these do not begin again.
+    /// Carries the earlier shortfalls of `from` over to `into` in a merge or rename, so that they do not count as new.
     pub(crate) fn record_merged(&mut self, from: &str, into: &str, is_rename: bool) {
         let (Some(other), Some(own)) = (self.before.remove(from), self.before.get_mut(into)) else {
             return;

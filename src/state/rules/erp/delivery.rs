@@ -95,8 +95,8 @@ pub(super) fn requested_by(data: &Data, order: &Order) -> Vec<DeliveryLine> {
 }
 
 impl Engine {
-    /// Sets what the delivery of one sale must be, before its orders are booked. Of several orders only one has it, and
-    /// none if a connector has copied the sale to the ERP.
+    /// Plans the ERP delivery of one sale, before the movements of its orders are recorded. Only one of its orders gets
+    /// the delivery, and none does if a connector has copied the sale to the ERP.
     pub(crate) fn plan_delivery(&self, orders: &mut [(OrderId, Order)]) {
         let data = &self.data;
         // A delivery that was made follows its order while deliveries are off, and is carried out once they are on.
@@ -179,7 +179,8 @@ impl Engine {
             if other_key == *order_id
                 && let Some(delivery) = order.delivery.as_mut()
             {
-                // Planning again is no news of the sale, so a wait ends only if other units are due.
+                // Replanning brings no new facts about the sale, so a waiting delivery keeps waiting unless its due
+                // units have changed.
                 if let Some(before) = before.as_ref().filter(|before| before.due == delivery.due) {
                     delivery.waits.clone_from(&before.waits);
                 }

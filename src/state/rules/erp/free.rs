@@ -99,7 +99,7 @@ impl Engine {
         }
     }
 
-    /// The amount that those sales commit which an ERP has too.
+    /// The amount of a SKU that is committed at a location by sales that an ERP also has.
     pub(super) fn committed_with_erp(&self, sku: &str, location: &str) -> Amount {
         let is_in_erp = |order: Order| {
             order.erp.is_some()
@@ -123,7 +123,7 @@ impl Engine {
         }
     }
 
-    /// Books the difference to a level's new part, and stores that.
+    /// Stores `next` as the level's `ErpLevel`, and records the resulting changes of its incoming and blocked units.
     pub(super) fn put_erp_level(
         &mut self,
         work: &mut Work,
@@ -146,7 +146,7 @@ impl Engine {
         self.block(work, channel, (sku, location), next);
     }
 
-    /// Books the difference to the blocked units of a level's new part, and stores that.
+    /// Stores `next` as the level's `ErpLevel`, and records the resulting change of its blocked units.
     pub(super) fn block(
         &mut self,
         work: &mut Work,

@@ -190,7 +190,8 @@ impl Engine {
         Some(Reading { compared, correction: next - own, counted, replaces, inherited })
     }
 
-    /// The change of a level when it begins to follow its ERP's last known quantity, unless that is none.
+    /// The units by which a level changes when it begins to follow its ERP's last known quantity; `None` if it does not
+    /// change.
     #[must_use]
     pub fn first_reading_change(&self, sku: &str, location: &str) -> Option<i64> {
         let level = self.data.level(sku, location)?;

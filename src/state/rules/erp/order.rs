@@ -83,7 +83,8 @@ impl Engine {
             }
             let sale = StockMove::sale_id(&moved.id);
             if line.removals.len() >= limits::LINE_REMOVALS_MAX {
-                // It is booked apart from its order, which has booked its sale.
+                // The line is full, so this movement is recorded apart from its order. The order has already recorded
+                // its sale.
                 self.record_reported_move(work, channel, &sale, true);
                 continue;
             }
@@ -113,7 +114,7 @@ impl Engine {
         }
         let stored = order.erp.iter().flat_map(|erp| &erp.remainders);
         if image.order.origin != ErpOrigin::Delivery && stored.ne(&image.order.remainders) {
-            // Only a poll takes the parts of units of the ERP's own sales off sale.
+            // Fractions of units in the ERP's own sales go off sale only through a poll.
             self.request_poll(channel, work.stamp.now);
         }
         order.erp = Some(image.order.clone().into());

@@ -218,7 +218,7 @@ impl Engine {
         }
     }
 
-    /// Makes a sale's pending shipment of a part of the unclaimed ones.
+    /// Turns `amount` of a level's unclaimed shipments into a pending shipment of a sale.
     fn take_unclaimed(
         &mut self,
         sku: &str,

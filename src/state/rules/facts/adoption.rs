@@ -40,7 +40,7 @@ impl Engine {
             let order = self.order(&from)?;
             let is_same = match (self.match_shop(previous, &order_id.channel), likeness(&order)) {
                 (ShopMatch::Same, _) | (_, Likeness::Certain) => true,
-                // Every shop has an order 1001.
+                // A short order number, such as 1001, exists in every shop and proves nothing.
                 (ShopMatch::Unknown, Likeness::Line) => order_id.id.len() >= DISTINCT_NUMBER_LEN,
                 _ => false,
             };

@@ -123,9 +123,9 @@ impl Engine {
         is_original.then(Fit::default)
     }
 
-    /// Compares an order of an ERP with one that has the number which it names. A customer's own reference may be that
-    /// number by chance. So unless it is known to be a copy, it must have as many units of some SKU, be of the same
-    /// days, and be the first copy.
+    /// Checks whether an ERP's order is a copy of the order whose number it names. A customer's own reference may equal
+    /// that number by chance. So unless the order is known to be a copy, it must have the same quantity of some SKU, be
+    /// placed within `COPIED_WITHIN_MS` of the original, and be its first copy.
     fn fit_by_goods(
         &self,
         copy: Placed<'_>,

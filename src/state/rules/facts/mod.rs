@@ -87,7 +87,7 @@ enum NotApplied {
 }
 
 impl NotApplied {
-    /// The reason for a new dead letter, or `None` if there is one.
+    /// The reason for a new dead letter; `None` if the fact has one already, or is only a repetition.
     fn reason(self) -> Option<String> {
         match self {
             Self::Dead(reason) | Self::Pending(reason) => Some(reason),
@@ -371,7 +371,7 @@ impl Engine {
         match self.data.reloads_mut().get_mut(&key) {
             Some(reload) => {
                 (reload.requested, reload.is_guess) = (index, false);
-                // Without a version, only the fetched order answers this, and no other delivery.
+                // Only the fetched order ends a request that has no version. Other deliveries do not.
                 let undated = reload.version == 0 || version == 0;
                 reload.version = if undated { 0 } else { reload.version.max(version) };
             }

@@ -56,7 +56,7 @@ impl Engine {
         cause: Cause<'_>,
         moved: &StockMove,
     ) -> Result<(), NotApplied> {
-        // The count of a resync includes it, and its id may be another movement's by now.
+        // The count of the resync includes this movement, and the restored ERP may have reused its id.
         if moved.version < self.data.resynced(cause.channel) {
             return Ok(());
         }

@@ -94,7 +94,8 @@ impl Engine {
         self.put_order(to.clone(), &order);
     }
 
-    /// Says why a person must look at a displaced order, if it is open. Closing it takes the dead letter off the list.
+    /// Links the dead letter `letter` to a displaced order that is still open, and returns the letter's reason. Closing
+    /// the order removes the dead letter.
     pub(super) fn record_displaced(
         &mut self,
         order_id: &OrderId,

@@ -449,7 +449,7 @@ impl Engine {
         let cause = Cause { channel, delivery: &delivery, received, letter };
         named.extend(self.move_to_mapped(work, cause, (&order_id, &mut stored_order), listing));
         if stored_order.erp.is_some() {
-            // Its goods may show now whose copy it is.
+            // The newly mapped SKUs may reveal which order this one is a copy of.
             self.join_sale((&order_id, &mut stored_order), &[], false);
         }
         // If a level is at its bounds, the next fact about the order lists it again.

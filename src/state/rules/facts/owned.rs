@@ -35,7 +35,6 @@ impl GuardedData {
         self.reloads_mut().retain(|(name, _), _| name != channel);
     }
 
-    /// Forgets old erasure requests.
     pub(crate) fn expire_erasures(&mut self, now: Millis) {
         self.erasures_mut().expire(now);
     }

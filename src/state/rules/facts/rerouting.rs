@@ -158,8 +158,8 @@ impl Engine {
         (own == sku).then(|| (Amount::ONE, Parts::new()))
     }
 
-    /// The newest lines of a SKU at a location that have as many units as it lacks, oldest first. Only lines count whose
-    /// sum has units elsewhere.
+    /// The newest order lines of a SKU at a location that together cover its deficit, oldest first. A line qualifies
+    /// only if its sum has units at another location.
     fn movable(&self, sku: &str, location: &str) -> Vec<WaitingLine> {
         let orders = self.with_way_out((sku, location), |channel, site, sku, location| {
             OrderSet::Drawn { channel, site, sku, location }

@@ -258,8 +258,9 @@ impl Engine {
         Ok(puts)
     }
 
-    /// Returns true if a new id takes the place of a listing. One that linked itself stays. So does one that sells, if
-    /// the new id comes from another SKU: the next row may pass it on in turn.
+    /// Returns true if a listing with a new id replaces the listing `old`. An automatically linked listing is never
+    /// replaced. Neither is one that still sells, if the new id comes from another SKU: the next row may move that
+    /// listing to another SKU in turn.
     fn replaces(
         &self,
         channel: &str,
@@ -416,7 +417,7 @@ impl Engine {
         Some(other)
     }
 
-    /// Lets the open orders that name an id of a channel wait for their move, because a person has mapped the id. Each
+    /// Queues the open orders that name a channel's id for a move to the SKU that a person has mapped the id to. Each
     /// command moves some of them.
     fn record_mapped(&mut self, channel: &str, id: &str, sku: &str) {
         // A line that was booked under the SKU in its payload may name the item by nothing else.

@@ -74,7 +74,6 @@ impl Engine {
         }
     }
 
-    /// Removes a listing.
     pub(crate) fn drop_listing(&mut self, id: &ListingId) {
         let mut old = ListingSpec::default();
         self.change_listing(id, |listing| old = core::mem::take(listing).spec);

@@ -50,7 +50,7 @@ impl Engine {
             self.deferred_edits.push(DeferredEdit::Answered(id.clone(), units, at));
         }
         let is_shop = !channel.definition.shows_on_hand();
-        // That is well within the wait for orders, so a sale after the wait is not older than the reading.
+        // This tolerance is half the wait for orders, so a sale after that wait never counts as older than the reading.
         let apart = late_by(channel).map_or(CLOCKS_APART_MS, |wait| wait / 2);
         let drift = self.data.drifts.by_listing.get(id);
         let edit = drift.map(|drift| drift.edit).unwrap_or_default();

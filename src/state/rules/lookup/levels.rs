@@ -20,7 +20,6 @@ impl Data {
             .map_or(Amount::ZERO, |remainders| remainders.free().remainder())
     }
 
-    /// The level of a SKU at a location.
     #[must_use]
     pub fn level(&self, sku: &str, location: &str) -> Option<Level> {
         self.stock.get(sku)?.levels.get(location)

@@ -62,8 +62,8 @@ impl Engine {
         listings.map(|(key, _)| ListingId { key, sku: sku.into() }).collect()
     }
 
-    /// The listings that a movement on a channel is about, among those of the SKU that sell from its site: the one with
-    /// this id. If it names none of them, it may be any, and only readings can tell.
+    /// The listings that a channel's movement may concern, among those of the SKU that sell from its site. If `id`
+    /// names one of them, only that one is returned. Otherwise all are, and only readings can tell which has changed.
     pub(crate) fn meant(
         &self,
         channel: &str,

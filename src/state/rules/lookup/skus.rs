@@ -9,7 +9,6 @@ use crate::Data;
 use crate::ledger::{Level, MovementRejection};
 
 impl Data {
-    /// Returns true if a SKU is archived.
     #[must_use]
     pub fn is_archived(&self, sku: &str) -> bool {
         self.stock.get(sku).is_some_and(|stock| stock.status.is_archived)
@@ -48,8 +47,8 @@ impl Data {
         }
     }
 
-    /// Returns true if a SKU is more than a text in an order. A link to a SKU that an order made up would hide that the
-    /// listing's goods have another name in the ledger.
+    /// Returns true if a SKU is known from more than a text in an order. A link to a SKU that only an order created
+    /// would hide that the listing's goods have another name in the ledger.
     pub(crate) fn is_established(&self, sku: &str) -> bool {
         let Some(stock) = self.stock.get(sku) else { return false };
         if self.is_archived(sku) {
@@ -66,7 +65,6 @@ impl Data {
             || self.kits.components(sku).is_some()
     }
 
-    /// The policy that applies to a SKU.
     #[must_use]
     pub fn policy_of(&self, sku: &str) -> Option<&Policy> {
         self.policies.iter().find(|policy| policy.applies_to(sku))

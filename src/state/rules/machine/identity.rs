@@ -7,7 +7,6 @@ use crate::{NodeId, Reply};
 pub use records::machine::identity::{ClusterIdentity, IdentityEvent, Original};
 
 impl Engine {
-    /// Returns true while this cluster is a copy.
     #[must_use]
     pub fn is_copy(&self) -> bool {
         self.data.identity.copy_of.is_some()

@@ -26,7 +26,6 @@ use crate::queue::MessageId;
 pub struct Sums(BTreeMap<String, BTreeMap<String, [i64; 4]>>);
 
 impl Sums {
-    /// Adds a movement.
     pub fn add(&mut self, movement: &Movement) {
         let Movement { kind, quantity, sku, location, .. } = movement;
         let change = match kind {
@@ -152,7 +151,6 @@ pub struct DirectChange {
     pub index: u64,
     /// The SKU's name in that command.
     pub sku: String,
-    /// The level's location.
     pub location: String,
     /// The sold amount, or the freed one below zero.
     pub amount: Amount,

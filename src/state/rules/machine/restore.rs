@@ -21,7 +21,6 @@ use crate::{Millis, NodeId, limits};
 
 pub use records::machine::identity::Restored;
 
-/// How a backup is restored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestorePlan {
     /// The time, by the clock of the node that restores.

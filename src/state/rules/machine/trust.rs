@@ -43,7 +43,7 @@ impl Engine {
             TrustEvent::Invite(key, invitation) => return trust.invite(now, key, invitation),
             TrustEvent::Withdraw(key) => drop(trust.invitations.remove(&key)),
             TrustEvent::Leave(node) => {
-                // A used invitation answers a repeated request, which would add the node again.
+                // Drop the used invitations: a repeated request with one of them would add the node again.
                 let mut unused = core::mem::take(&mut trust.invitations);
                 unused.retain(|key, _| self.data.responses.get(key).is_none());
                 let trust = self.data.trust_mut();

@@ -12,7 +12,6 @@ owns! {
 }
 
 impl GuardedData {
-    /// Forgets old notices.
     pub(crate) fn expire_notices(&mut self, now: Millis) {
         self.notices_mut().expire(now, |_| 0);
     }

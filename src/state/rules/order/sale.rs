@@ -421,7 +421,7 @@ fn divide_sku(mut lines: Vec<SaleLine<'_>>, in_erp: Option<ErpUnits>, as_compone
             (Reverse(SaleUnits::of(line.line.moved).net_ordered), line.is_copy)
         });
     }
-    // So does the line that has booked a return.
+    // A line that has recorded a return keeps that return.
     let keep = |line: &mut SaleLine<'_>| {
         let recorded = if is_apart { 0 } else { line.line.part_mut().due.returned };
         let retained = recorded.min(line.own.returned).min(rest.returned);

@@ -28,7 +28,7 @@ pub use search::{SkuOrder, SkuPosition, SkuSearch};
 pub use texts::{Barcodes, SkuText, SkuTexts, TextSource};
 
 impl Data {
-    /// Refuses a SKU of which nodes may reserve units by themselves.
+    /// Rejects a SKU that has quotas, from which nodes reserve units by themselves.
     pub(crate) fn check_no_quotas(&self, sku: &str) -> Result<(), String> {
         if self.escrow.skus.get(sku).is_none() {
             return Ok(());

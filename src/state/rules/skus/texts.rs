@@ -86,7 +86,6 @@ impl Engine {
         }
     }
 
-    /// Replaces the texts of a SKU.
     pub(crate) fn put_texts(&mut self, work: &mut Work, sku: &str, texts: &SkuTexts) {
         let stock = self.stock_mut(sku);
         let before = String::from(stock.texts().barcode.text);

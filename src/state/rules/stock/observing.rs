@@ -141,7 +141,7 @@ impl Engine {
             MovementKind::Return if movement.channel.is_none() => movement.quantity,
             _ => return,
         };
-        // Nobody has also typed another shop's adjustment into this one.
+        // Skip other shops' adjustments: nobody types those into this shop too.
         let is_of_master = movement.channel.is_some_and(|name| self.data.shows_on_hand(name))
             || self.data.location_kinds.mirrors.contains_key(movement.location);
         if movement.is_reported && !is_of_master {

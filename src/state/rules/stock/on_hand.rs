@@ -34,7 +34,8 @@ impl Data {
                 && !counts.any(|count| count.index > level.doubted && self.stands(count))
     }
 
-    /// Returns true if a standing count includes a late report of the first time, and none of the second.
+    /// Returns true if a standing count lies between two times: it includes a movement at the first, but not one at the
+    /// second.
     pub(crate) fn is_counted_between(&self, sku: &str, location: &str, times: [Millis; 2]) -> bool {
         let [from, to] = times.map(|at| later_than(Some(at), self.now));
         let mut counts = self.counts(sku, location).into_iter().map(|retained| retained.count);

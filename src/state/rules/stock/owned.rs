@@ -54,7 +54,6 @@ impl GuardedData {
         self.stock_mut().remove(sku)
     }
 
-    /// Sets the components of a kit.
     pub(crate) fn put_kit(&mut self, kit: &str, components: Parts) -> Result<(), String> {
         self.kits_mut().put(kit, components)
     }

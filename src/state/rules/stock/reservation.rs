@@ -143,7 +143,7 @@ impl Engine {
             requested: line.quantity,
             available: i64::MIN,
         };
-        // A SKU without stock lies nowhere, and its line needs a location all the same.
+        // A stockless SKU is at no location, but its line needs one.
         let anywhere = parts.is_empty().then(|| String::from("main"));
         for location in self.locations(line, channel, &parts).into_iter().chain(anywhere) {
             let left = |(part, units): &(String, Amount)| {

@@ -42,7 +42,7 @@ impl Engine {
             for (kind, quantity, _) in movements_of(&level, sign) {
                 let movement =
                     NewMovement::new(work, kind, sku, 0, &location, "sku").of_amount(quantity);
-                // The level goes to 0, or comes from there.
+                // The level changes to or from 0, so it stays within its bounds.
                 let _ = self.write_lines(work, &NewMovement { reason: Some(reason), ..movement });
             }
             // Without a count, no 0 is pushed to a listing that shows units.

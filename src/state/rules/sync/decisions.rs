@@ -296,7 +296,7 @@ impl Engine {
             if self.data.is_counted_since(&id, edit.found_at.map(|at| at + 1), None) {
                 continue;
             }
-            // They keep their numbers. The undo's movement explains those of the other sign by itself.
+            // The newer questions keep their numbers. The undo's movement already explains those of the opposite sign.
             self.change_newer(work, &id, edit.found_at, |newer, _| {
                 let is_explained = (newer.units < 0) != (adjustment < 0);
                 Edit { offset: newer.offset + if is_explained { 0 } else { adjustment }, ..newer }

@@ -21,7 +21,7 @@ pub(super) const ENDLESS: i128 = 1 << 118;
 pub(super) struct Network {
     /// The units that nobody has drawn.
     left: Supplies,
-    /// Takers with the same locations are one.
+    /// The takers, by their list of locations. Takers with the same list are merged.
     takers: BTreeMap<Vec<Id>, Taker>,
 }
 

@@ -33,9 +33,9 @@ use crate::{Amount, Id};
 pub(super) enum Demand {
     /// The most that it may sell.
     Exposure,
-    /// The same, if its channel has taken its own sales off.
+    /// The most that it may sell, assuming that its channel has deducted its own sales.
     Unsold,
-    /// What it ties up once it shows no more than its share.
+    /// The stock that it ties up once it shows no more than its share.
     TiedUp,
 }
 
@@ -169,7 +169,7 @@ impl Data {
             claims.push((kit, parts, claim));
         }
         for (kit, parts, mut claim) in claims {
-            // Its other units may be sold too, and nobody knows from where. So they count at each location.
+            // The kit's unplaced units may be sold too, from an unknown location. So they count at each location.
             if claim.unplaced > 0 {
                 for (location, units) in &mut claim.taken {
                     placement.take(&parts, location, claim.unplaced.into());
@@ -208,8 +208,9 @@ impl Placements {
         Some(placement)
     }
 
-    /// The highest quantity of a listing that can be shipped together with all that the others may sell. Units that they
-    /// offer beyond the stock come off it, if their sale would leave a deficit at one of its locations.
+    /// The highest quantity of a listing that can be shipped together with all that the other listings may sell. Units
+    /// that the others offer beyond the stock are subtracted, if their sale would leave a deficit at one of this
+    /// listing's locations.
     pub(crate) fn room(
         &mut self,
         data: &Data,

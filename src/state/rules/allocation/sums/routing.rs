@@ -64,7 +64,8 @@ impl<'a> Router<'a> {
         Self { data, channel, sources, parts, networks, exposures, taken }
     }
 
-    /// Notes that the goods leave a location. Listings get there what they lose at the new one.
+    /// Prepares a move of the goods away from `location`. Listings can draw there the units that they lose at the new
+    /// location.
     pub(crate) fn leaving(mut self, location: &str) -> Self {
         self.networks.values_mut().for_each(|network| network.open(location));
         self

@@ -157,7 +157,8 @@ impl Engine {
         listings.retain(|(name, listing)| {
             listing.range.shown().is_some() && self.data.is_pushed(channel, sku_of(name))
         });
-        // A sum that includes an unlinked location always differs, so only its time is news.
+        // A total that includes an unlinked location always differs, so it counts only if it is newer than the known
+        // quantities.
         let is_news = entry.item.places.len() <= listings.len()
             || listings.iter().all(|(_, listing)| listing.known_at() < entry.version);
         if !is_news || is_expected_total(listings.iter().map(|(_, listing)| listing), quantity) {
@@ -170,7 +171,7 @@ impl Engine {
         }
     }
 
-    /// Follows a listing that has got other ids beside its own, also where a person has linked it.
+    /// Updates the listings of a product whose secondary ids have changed, even if a person has linked it.
     fn follow_ids(&mut self, work: &mut Work, key: &ItemId, old: &ListingSpec, new: &ListingSpec) {
         if old == new {
             return;
@@ -225,7 +226,8 @@ impl Engine {
         Some(CatalogueEntry { version, ..entry.merged(product, item) })
     }
 
-    /// Has the listings fetched that a product leaves out. If it leaves out itself, only its variations have stock now.
+    /// Queues a fetch of the known listings that a product's report omits. If the report omits the product's own
+    /// listing, that listing ends: only the variations have stock now.
     fn follow_left_out(
         &mut self,
         work: &mut Work,

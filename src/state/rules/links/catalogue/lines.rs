@@ -185,7 +185,7 @@ impl Engine {
         Some(rest)
     }
 
-    /// Lets the lines that wait for an id go on.
+    /// Ends the wait for a listing to be fetched, and resumes the order lines that waited for it.
     pub(super) fn end_wait(&mut self, work: &mut Work, key: &ItemId) {
         let Some(awaited) = self.data.catalogues_mut().awaited.remove(key) else { return };
         let sku = self.linked_by_text(&key.channel, &awaited.text).unwrap_or(awaited.text);

@@ -190,7 +190,7 @@ impl Engine {
             Some(_) => Tie::Apart,
         };
         self.put_entry(key, Some(&entry));
-        // A variation has none below it, so this ends.
+        // A variation has no variations of its own, so the queueing ends here.
         if entry.parent().is_some() {
             return;
         }
@@ -413,7 +413,7 @@ impl Engine {
         }
     }
 
-    /// Parts a variation that has got stock of its own from the SKU of its parent.
+    /// Unlinks a variation from its parent's SKU, because it has stock of its own now.
     pub(super) fn leave_parent(
         &mut self,
         work: &mut Work,

@@ -107,13 +107,15 @@ impl Engine {
             previous.all(|other| other == *first)
                 && (data.is_on_sale(first) || stays_archived(first))
         });
-        // A SKU that the orders of a download have made up becomes one without stock.
+        // An untracked product, such as a download, may link to a SKU that only its orders created. That SKU becomes
+        // stockless.
         let is_untracked = entry.item.tracking == Some(Tracking::Untracked);
         let is_named = data.is_established(own) || is_untracked && data.is_on_sale(own);
         Ok(previous.or_else(|| is_named.then(|| own.into())))
     }
 
-    /// The quantity of a listing. That in its entry may be a day old, so it counts only while the listing is not linked.
+    /// The quantity of a listing. The quantity in its catalogue entry may be a day old, so it is used only while the
+    /// listing is not linked.
     pub(super) fn current_quantity(&self, channel: &str, entry: &CatalogueEntry) -> Option<i64> {
         let listing_ids = self.listing_ids_of(&ItemId::new(channel, entry.item.spec.id.as_str()));
         let shown = listing_ids.iter().filter_map(|id| self.data.listing_at(id)?.shown_min());
@@ -166,8 +168,8 @@ impl Engine {
         }
     }
 
-    /// Returns true if a listing's barcode does not tell its goods: another listing of its channel has it too, or two
-    /// listings of any channel that have different texts.
+    /// Returns true if a listing's barcode is ambiguous: another listing of its channel has it too, or two listings of
+    /// any channel have it with different texts.
     #[must_use]
     pub fn shares_its_barcode(&self, key: &ItemId, entry: &CatalogueEntry) -> bool {
         let Some(code) = entry.barcode() else { return false };
@@ -179,8 +181,8 @@ impl Engine {
         })
     }
 
-    /// Returns true if a listing's text does not tell its goods: another variant of its product has it too, or very many
-    /// listings have.
+    /// Returns true if a listing's text is ambiguous: another variant of its product has it too, or very many listings
+    /// do.
     #[must_use]
     pub fn shares_its_text(&self, key: &ItemId, entry: &CatalogueEntry) -> bool {
         let twins =

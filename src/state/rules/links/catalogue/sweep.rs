@@ -145,7 +145,7 @@ impl Engine {
         }
     }
 
-    /// Follows a channel that was added, has stayed after all, or is pushed to now.
+    /// Rechecks the catalogue of a channel that was added, whose removal was cancelled, or that now gets pushes.
     pub(crate) fn resume_catalogue(&mut self, channel: &str) {
         let has_one = self.data.catalogues.channels.contains_key(channel)
             || self.catalogue_counts(channel).listings > 0;

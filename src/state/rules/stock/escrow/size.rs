@@ -23,7 +23,7 @@ use crate::stock::reservation::ReservedLine;
 use crate::{Amount, NodeId};
 
 impl Data {
-    /// The target size of each holder's quota of a SKU at a location. What may lie in quotas is divided by recent
+    /// The target size of each holder's quota of a SKU at a location. The units allowed in escrow are divided by recent
     /// demand; the largest remainders get the units that are left.
     fn targets(&self, sku: &str, location: &str, holders: &[Holder]) -> Vec<(Holder, i64)> {
         let total = i128::from(self.may_be_in_escrow(sku, location));
@@ -79,8 +79,8 @@ impl Data {
         nodes.iter().filter_map(|node| self.escrow.current(*node)).collect()
     }
 
-    /// The grants that are due to these nodes: each holder with half of its target or less gets the rest. A bounded
-    /// number.
+    /// Up to `GRANTS_MAX` grants that are due to these nodes. A holder with half of its target or less is topped up to
+    /// the target.
     #[must_use]
     pub fn grants_due(&self, nodes: &[NodeId]) -> Vec<QuotaGrant> {
         let holders = self.holders(nodes);

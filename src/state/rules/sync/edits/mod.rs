@@ -155,7 +155,7 @@ impl Engine {
         }
         self.confirm_writer(id.channel(), &listing);
         if before.withheld > 0 {
-            // Their numbers include the units of the question that is replaced.
+            // The numbers of newer questions include the units of the question that is replaced.
             self.change_newer(work, id, before.found_at, |newer, held| {
                 let told = newer.lowered.min(held);
                 Edit { lowered: newer.lowered - told, offset: newer.offset - told, ..newer }

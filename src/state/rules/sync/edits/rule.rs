@@ -89,7 +89,8 @@ impl Engine {
         channel.is_some_and(|channel| channel.definition.capabilities().lists_at_once)
     }
 
-    /// Has a shop's listings read after an unreported surplus. Only they show whether it is one of many.
+    /// Requests a reading of all listings of a shop after an unreported surplus. Only that shows whether many listings
+    /// have changed, as after a restore of the shop's database.
     pub(super) fn seek_restore(&mut self, work: &mut Work, channel: &str) {
         if self.reports_edits(channel) {
             self.reconcile(work, channel, MINUTE_MS);

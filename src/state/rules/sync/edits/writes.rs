@@ -94,7 +94,8 @@ impl Engine {
         let (now, new) = (work.stamp.now, found.note.shown.unwrap_or(0));
         self.data.relate_to_stock(id, listing, Edit::default(), None, &mut found);
         let edit = Edit::default().then(&found);
-        // Its units are exact. Reports overtake each other, so its number may be outdated unless another shop has it too.
+        // The write's difference is exact. But reports may arrive out of order, so its new quantity may be outdated,
+        // unless another shop shows it too.
         let is_outdated = edit.adjustment(0) == 0 && !self.data.is_counted_elsewhere(id, new);
         let edit = if is_outdated { Edit { offset: 0, ..edit } } else { edit };
         // A negative quantity reads as 0.
