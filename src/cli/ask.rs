@@ -49,7 +49,7 @@ pub(super) fn member_client(
     Ok(ApiClient::new(&urls, target.token.as_deref().unwrap_or_default())?)
 }
 
-/// Returns an error if a command that makes a cluster of one node names several.
+/// Returns an error if `--node` names several nodes. This is for commands that create a cluster of one node.
 pub(super) fn one_node(target: &NodeAddress) -> Result<(), CommandError> {
     if client(target)?.nodes().len() > 1 {
         return Err(CommandError::Usage(

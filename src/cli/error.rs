@@ -9,7 +9,6 @@ use super::{Output, logging};
 use client::ClientError;
 use runtime::terminal::print_error;
 
-/// The reason why a command failed.
 pub(super) enum CommandError {
     /// The operation failed: exit code 1.
     Operation(String),

@@ -58,12 +58,13 @@ pub(super) fn is_node() {
     IS_NODE.store(true, Relaxed);
 }
 
-/// Writes a field of a line for people. A foreign text in it tells no secret, and stays on its line.
+/// Writes a field of a text log line. Secrets are removed and line breaks are escaped, because the value may be
+/// untrusted.
 fn text_field(writer: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) -> fmt::Result {
     let value = harmless(&without_secrets(&format!("{value:?}"))).replace('\n', "\\n");
     match field.name() {
         "message" => writer.write_str(&value),
-        // Events of the `log` crate have their place in fields.
+        // Events of the `log` crate carry their source location in these fields.
         name if name.starts_with("log.") => Ok(()),
         name => write!(writer, " {name}={value}"),
     }

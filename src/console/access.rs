@@ -1,4 +1,4 @@
-//! The way of a request to its view: the check against other sites, the session, and actions that count once.
+//! Routes a request to its view: checks against cross-site requests, finds the session, and makes actions idempotent.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -95,7 +95,7 @@ impl From<Done> for Reply {
 #[derive(Debug)]
 pub(crate) struct Rejection {
     pub(crate) status: StatusCode,
-    /// The cause and the cure. It may have several lines.
+    /// The cause and the fix. It may have several lines.
     pub(crate) text: String,
     /// The options of the request that may fix it.
     pub(crate) options: Vec<RequestOption>,
@@ -123,7 +123,7 @@ impl Rejection {
         }
     }
 
-    /// Offers an action as the cure.
+    /// Offers an action as the fix.
     pub(crate) fn offer(self, label: impl Into<String>, action: String) -> Self {
         Self { offer: Some(Offer { label: label.into(), action }), ..self }
     }
@@ -133,7 +133,7 @@ impl Rejection {
         Self::with(StatusCode::INTERNAL_SERVER_ERROR, format!("This server failed: {error}."))
     }
 
-    /// An error of the API, with a cure where a merchant needs another one than a program.
+    /// An error of the API, with a merchant's fix where that differs from a program's.
     pub(crate) fn of_api(status: StatusCode, detail: &str, parameters: &ProblemParameters) -> Self {
         let error = |InputError { line, reason, reason_codes }: &InputError| {
             let reason = worded(reason, reason_codes);

@@ -8,7 +8,6 @@ use sha2::{Digest as _, Sha256};
 
 use crate::reply::Done;
 
-/// How long a session lasts.
 pub(crate) const SESSION_MS: u64 = 12 * 3_600_000;
 /// Most sessions of one token. One more ends the oldest.
 const SESSIONS_MAX: usize = 200;
@@ -72,7 +71,7 @@ impl Sessions {
 }
 
 impl Session {
-    /// The place for the result of the action with this key.
+    /// The shared slot for the result of the action with this key.
     pub(crate) fn action(&self, key: &str) -> ActionResult {
         let mut actions = self.actions.lock();
         if let Some((_, result)) = actions.iter().find(|(candidate, _)| candidate == key) {

@@ -177,7 +177,6 @@ pub(crate) struct Visit {
     changes: AtomicU32,
 }
 
-/// A file that a person has chosen.
 pub(crate) struct ChosenFile<'a> {
     pub(crate) name: String,
     pub(crate) bytes: Bytes,
@@ -342,7 +341,7 @@ impl Visit {
         parse(&bytes(self.api.send(&call, None, None).await?).await?)
     }
 
-    /// Calls the API without a key, for a change that the view itself keeps from counting twice.
+    /// Calls the API without an idempotency key, for a write that the view itself makes idempotent.
     pub(crate) async fn fetch_without_key<T: DeserializeOwned>(
         &self,
         call: ApiCall<T>,

@@ -56,7 +56,6 @@ pub(crate) fn labelled(text: &str) -> String {
     schema::labels::labelled(&plain(text))
 }
 
-/// The text with a capital first letter.
 pub(crate) fn capitalised(text: &str) -> String {
     let mut words = text.to_owned();
     words.get_mut(..1).map(str::make_ascii_uppercase);

@@ -51,7 +51,7 @@ fn signal(channel: &str) -> ReportedError {
     ReportedError { subject, reason: String::new(), since: 0, code: None }
 }
 
-/// The entries of this node's report for the channels that it polls in vain.
+/// This node's signals to the leader, one for each channel whose orders it fails to poll.
 pub(super) fn signals(admin: &AdminApi, data: &Data) -> Vec<ReportedError> {
     let is_failing =
         |name: &&str| admin.metrics.poll_rate_of(name).is_some_and(|rate| rate.is_cut_off);

@@ -85,8 +85,8 @@ fn add(samples: &mut Vec<SpaceSample>, now: SpaceSample) {
     samples.drain(..samples.len().saturating_sub(SAMPLES_MAX));
 }
 
-/// The days for which some bytes last; `None` without steady growth. The slower half of the samples gives the rate, so that one
-/// large file is no trend.
+/// The days until `usable_bytes` are used up; `None` without steady growth. The slower half of the samples gives the
+/// rate, so that one large file is no trend.
 fn days_left(samples: &[SpaceSample], usable_bytes: u64) -> Option<u64> {
     if samples.len() < SAMPLES_MIN {
         return None;

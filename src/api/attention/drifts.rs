@@ -41,7 +41,7 @@ pub(super) fn list(found: &mut Findings, data: &Data) {
     for (shop, channel) in &data.channels {
         let is_of_shop = |id: &ListingId| id.key.channel() == shop && id.key.location().is_none();
         if second_writer_at(channel, found.now).is_some() {
-            // The item about the other program stands for its quantities.
+            // The alert about the other program already covers the drifts that it caused.
             drifts.retain(|(id, _)| !is_of_shop(id) || reason(id) != Some(AskReason::Program));
         }
         let own = drifts.iter().filter(|(id, _)| is_of_shop(id));

@@ -75,7 +75,7 @@ struct WatchedError {
 
 impl WatchedError {
     fn has_lasted(&self) -> bool {
-        // The time of the last sight is `SETTLE_MS` before `until`.
+        // The error was last seen `SETTLE_MS` before `until`.
         self.condition.since <= self.until.checked_sub(2 * SETTLE_MS)
     }
 }
@@ -98,7 +98,8 @@ impl OwnErrors {
         );
     }
 
-    /// Drops those that have ended. Call it after each look. Failed calls with a success between them do not add up.
+    /// Drops the errors that have ended. Call it after each check. Failed calls with a success between them do not add
+    /// up.
     fn drop_ended(&mut self, now: Millis) {
         self.0.retain(|(code, _), watched| {
             let must_be_seen = CALL_FAULTS.contains(code) && !watched.has_lasted();
@@ -106,7 +107,7 @@ impl OwnErrors {
         });
     }
 
-    /// Those that have lasted, as many as a node may commit. Listings come last.
+    /// The errors that have lasted long enough to report, as many as a node may commit. Those of listings come last.
     fn lasting(&self) -> Vec<&WatchedError> {
         let mut lasting: Vec<_> = self.0.values().filter(|error| error.has_lasted()).collect();
         lasting.sort_by_key(|watched| watched.condition.rank());

@@ -104,7 +104,7 @@ impl Findings {
         let mut fix: Option<FixKey> = None;
         for source in sources {
             let (tally, key) = (self.codes.entry(code).or_default(), key(&source));
-            // Only the condition names its channel.
+            // A channel filter needs the built condition, because the source does not name its channel.
             if self.channel.is_some()
                 || tally.retained < self.limit
                 || merges && fix.as_ref().is_none_or(|fix| !self.sizes.contains_key(fix))

@@ -110,7 +110,7 @@ pub(super) fn has_same_fix(one: &AttentionItem, other: &AttentionItem) -> bool {
 struct Head {
     id: String,
     is_hidden: bool,
-    /// True if the node handles all of them.
+    /// True if the node handles all these conditions without a person.
     is_status: bool,
 }
 

@@ -167,7 +167,7 @@ fn levels(found: &mut Findings, data: &Data, warehouses: &Warehouses) {
         data.shops_at(at).next().is_some() && !matches!(data.manager_of(at), Some(Manager::Feed(_)))
     });
     for ((erp, location), stock) in unmapped {
-        // As parameters, these figures would end a dismissal with each sale.
+        // These figures go into the reason. As parameters, they would end a dismissal with each sale.
         let goods = format!("{} available of {}", stock.units, stock.products(data));
         let condition = Condition::warehouse_unmapped(named(erp), named(&location)).reason(goods);
         found.add(

@@ -68,7 +68,7 @@ pub(super) fn id(code: Code, key: &str) -> String {
     format!("{}/{key}", code.spec().kind.name())
 }
 
-/// The ending of an id that an item of another code has taken.
+/// The suffix for an item's id if an item of another code already has that id.
 pub(super) fn suffix(code: &str) -> String {
     format!("+{code}")
 }
@@ -108,7 +108,7 @@ pub(crate) fn item(condition: Condition) -> AttentionItem {
         action: code.spec().action.into(),
         version: version.to_string(),
         hidden: None,
-        // It stays if a stored fault has too few parameters.
+        // This fallback stays if a stored error has too few parameters for its sentence.
         text: code.name().into(),
         cure: String::new(),
         cure_codes: Vec::new(),
@@ -179,7 +179,7 @@ fn one_line(text: &str, len_max: usize) -> String {
     line
 }
 
-/// Keeps a line's direction of writing from reaching the words around it.
+/// Wraps right-to-left text in left-to-right marks, so that it does not reorder the words around it.
 fn isolated(line: String) -> String {
     let is_right_to_left =
         |c: char| matches!(c, '\u{590}'..='\u{8ff}' | '\u{200f}' | '\u{fb1d}'..='\u{fefc}');

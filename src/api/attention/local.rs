@@ -55,7 +55,7 @@ pub(super) fn standing_of_node(admin: &AdminApi) -> Vec<Condition> {
             }
             ObstacleCause::Disk => add(Condition::disk_hangs(server), "disk-hangs", &reason),
             ObstacleCause::Stopping => add(Condition::node_stopping(server), "stopping", ""),
-            // The alarm and the loop below have these.
+            // `servers::alarm` and the loop below report these causes.
             ObstacleCause::Cluster | ObstacleCause::Certificate => {}
         }
     }

@@ -42,7 +42,7 @@ pub(super) fn unrecorded_shipments(found: &mut Findings, data: &Data) {
         }
     }
     for (erp, skus) in levels {
-        // As a parameter, each further product would end a dismissal.
+        // The products go into the reason. As a parameter, each further product would end a dismissal.
         let products = examples(skus.iter().map(|sku| product(data, sku)));
         found.add(Condition::erp_lacks_shipments(erp).reason(products));
     }

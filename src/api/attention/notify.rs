@@ -132,12 +132,13 @@ pub(super) async fn test(admin: &AdminApi) -> Vec<RecipientDetails> {
     join_all(sends).await
 }
 
-/// The key under which an item counts as sent. Another order of an oversold SKU is news too.
+/// The key under which an item counts as sent. A further order of an oversold SKU gives a new key, and so a new alert.
 fn key(item: &AttentionItem) -> u64 {
     key_with(item, item.order.as_deref().unwrap_or_default())
 }
 
-/// An item that merges keeps its key when its first listing is fixed. It is news again with another severity.
+/// A merged item keeps its key when its first listing is fixed. A change of severity gives it a new key, so it is sent
+/// again.
 fn key_with(item: &AttentionItem, order: &str) -> u64 {
     if !item.code.known().is_some_and(Code::merges) {
         return hash(&[&item.id, order]);
@@ -339,7 +340,7 @@ impl<'a> Sender<'a> {
         let listed: BTreeSet<u64> = items.clone().map(key).collect();
         let new: BTreeSet<u64> =
             listed.iter().filter(|key| !recipient.sent.contains_key(key)).copied().collect();
-        // A further order does not begin the wait anew, or a SKU that keeps selling would never be sent.
+        // A further order does not restart the wait, or the alert for a SKU that keeps selling would never be sent.
         let waiting = items.filter(|item| new.contains(&key(item))).map(|item| key_with(item, ""));
         let waiting: BTreeSet<u64> = waiting.collect();
         let gone =

@@ -42,7 +42,8 @@ pub(super) fn order_name(data: &Data, channel: &str, id: &str) -> String {
     format!("{} of {}", named(number.as_deref().unwrap_or(id)), named(channel))
 }
 
-/// The times from which orders wait that no shop will end: their channel is removed, or another order has their number.
+/// Special waiting times for orders that no shop will close: their channel is removed (`ORPHANED`), or another order
+/// has their number (`LOST`).
 const ORPHANED: Millis = 0;
 const LOST: Millis = 1;
 

@@ -6,7 +6,6 @@ use schema::attention::AttentionKind;
 use schema::conditions::{Code, Condition, Severity};
 use schema::{Named as _, OpenEnum};
 
-/// The stored form of a condition.
 pub(super) fn stored(condition: &Condition) -> ReportedError {
     let spec = condition.code.spec();
     let subject = match (condition.subject.channel.clone(), spec.kind) {

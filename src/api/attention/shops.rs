@@ -263,7 +263,7 @@ impl ShopCheck<'_> {
     }
 }
 
-/// The last write of another program, while that is an item.
+/// When a second program last wrote to the channel; `None` once that is a day ago and no longer an alert.
 pub(super) fn second_writer_at(channel: &state::channel::Channel, now: u64) -> Option<u64> {
     channel.second_writer.seen_at.filter(|at| now < at + DAY_MS)
 }

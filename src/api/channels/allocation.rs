@@ -184,14 +184,14 @@ fn preorders_only_kits(data: &Data, policy: &Policy) -> bool {
         && matched.all(|(sku, _)| data.kits.components(sku).is_some())
 }
 
-/// Listings with available stock, and those of them that may show nothing.
+/// The number of listings with available stock, and how many of them may not show any.
 #[derive(Default)]
 struct Closed {
     stocked: u64,
     closed: u64,
 }
 
-/// Counts these by policy and channel.
+/// Counts the stocked and the closed listings, by policy and channel.
 fn closed(data: &Data) -> BTreeMap<(usize, &str), Closed> {
     let mut counts: BTreeMap<_, Closed> = BTreeMap::new();
     let skus = data.stock.iter().filter_map(|(sku, stock)| {
@@ -323,7 +323,7 @@ async fn begin_removal(admin: &AdminApi, channel: &str, abandon: bool) -> Result
         other => return Err(Problem::internal(format!("unexpected reply {other:?}"))),
     }
     let removed = admin.check_channel(channel).is_err();
-    // The tokens go with the channel. Until then its pushes share them.
+    // Removing the channel deletes its tokens, so the copies are used then. Until then, its pushes share the tokens.
     runtime::task::detached(super::connect::unsubscribe(if removed { copies } else { subscribed }));
     Ok(())
 }

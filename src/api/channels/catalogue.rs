@@ -55,7 +55,6 @@ fn intent(is_intended: Option<bool>) -> OpenEnum<BackorderIntent> {
     .into()
 }
 
-/// The mode of this name.
 pub(crate) fn mode(linking: &OpenEnum<Linking>) -> Result<LinkMode, Problem> {
     match linking.known() {
         Some(Linking::Manual) => Ok(LinkMode::Manual),
@@ -267,7 +266,8 @@ pub(crate) async fn unlink(
     Ok(Json(details(admin.read().state(), &channel)))
 }
 
-/// The ids of a request as the state has them. One more than it takes is enough to have the request refused.
+/// Converts the ids of a request to their stored form. It stops one id past the limit, which is enough for the state to
+/// reject the request.
 fn full_ids(admin: &AdminApi, channel: &str, ids: &[String]) -> Result<Vec<String>, Problem> {
     let replica = admin.read();
     let kind = kind_of(replica.state(), channel).map_err(|_| admin.no_channel(channel))?;

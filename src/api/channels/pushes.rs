@@ -201,7 +201,7 @@ fn release_time(request: &PushRequest) -> Result<Option<Millis>, Problem> {
     let wrong = |field, reason: &str| Problem::unprocessable("invalid_body", reason).at(field);
     match (&request.sku, &request.release_through, request.end_restore_wait) {
         (_, None, false) => Ok(None),
-        // No unit is that old, so only the wait ends.
+        // No units have waited since time 0, so this ends the wait after a restore and releases nothing.
         (None, None, true) => Ok(Some(0)),
         (_, _, true) => Err(wrong("end_restore_wait", "send no other field with it")),
         (None, Some(_), false) => Err(wrong("release_through", "name the sku too")),

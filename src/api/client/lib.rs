@@ -47,7 +47,6 @@ pub struct ApiClient {
     change_key: Option<String>,
 }
 
-/// Why a request failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
     /// The node cannot be reached, or the answer broke off.
@@ -62,7 +61,6 @@ pub enum ClientError {
     Refused {
         /// The node's URL.
         node: String,
-        /// The HTTP status.
         status: StatusCode,
         /// The reason, in the node's words.
         detail: String,
@@ -295,7 +293,6 @@ pub struct Download {
 }
 
 impl Download {
-    /// A header of the answer.
     #[must_use]
     pub fn header(&self, name: &str) -> Option<&str> {
         self.response.headers().get(name)?.to_str().ok()

@@ -120,7 +120,6 @@ impl ApiRequest {
         self
     }
 
-    /// The HTTP method with which the request is sent.
     #[must_use]
     pub const fn method(&self) -> &Method {
         &self.method

@@ -42,7 +42,8 @@ const SHARED_SECTIONS: [&str; 9] =
 const SEEN: Duration = Duration::from_secs(5);
 const ANOTHER: &str = "`stockraft cluster invite` makes another";
 
-/// The key under which an invitation is recorded as `made` or as `used`. It covers the end, so nobody can move that.
+/// The key under which an invitation is recorded as `made` or as `used`. It includes the expiry, so nobody can extend
+/// that.
 fn record(invitation: &Invitation, what: &str) -> Key {
     key(format!("invitation {what} {} {}", invitation.ends, invitation.secret).as_bytes())
 }
@@ -74,7 +75,7 @@ async fn record_once(admin: &AdminApi, record: Key, content: Key) -> Result<bool
     Ok(!matches!(reply, Reply::KeyReused))
 }
 
-/// Keeps invited nodes from getting an id.
+/// Marks a node id as used, so that no invited node gets it.
 pub(crate) async fn record_id(admin: &AdminApi, id: u64) -> Result<(), Problem> {
     let is_new = admin.read().state().data().highest_node < id;
     if is_new { admin.change(&Command::NodeIdUsed(id)).await } else { Ok(()) }

@@ -221,7 +221,7 @@ pub(crate) async fn update(
     Ok(DONE)
 }
 
-/// Records that a node takes its id and the current keys with it.
+/// Records that a node is being removed: its id stays used, and it still holds the current keys.
 async fn record_leaving(admin: &AdminApi, id: u64) -> Result<(), Problem> {
     record_id(admin, id).await?;
     admin.change(&Command::Trust(TrustEvent::Leave(id))).await

@@ -70,9 +70,7 @@ impl std::ops::Deref for AdminApi {
 /// The parts of a node that the API uses.
 #[derive(Clone)]
 pub struct AdminParts {
-    /// The node's config.
     pub config: Arc<Config>,
-    /// This node's replica.
     pub replica: Shared,
     /// The log index of the replica, which can be read without waiting for its lock.
     pub applied: watch::Receiver<u64>,
@@ -84,9 +82,7 @@ pub struct AdminParts {
     pub inbox: Inbox,
     /// This node's quotas and reservations.
     pub escrow: Escrow,
-    /// The node's metrics.
     pub metrics: Arc<NodeMetrics>,
-    /// The client of the topics.
     pub topics: TopicsClient,
     /// The credentials of connected channels.
     pub vault: Vault,

@@ -24,7 +24,7 @@ use node::replica::history::{History, HistoryError};
 use runtime::clock::rfc3339;
 use schema::changes::NewName;
 
-/// Rows of a piece, so that no command is slow, and the bytes from which one of listings or SKUs ends.
+/// The most rows of a chunk, so that no command is slow. A chunk of listings or SKUs also ends at `CHUNK_BYTES`.
 const CHUNK_ROWS: usize = 1_000;
 const CHUNK_BYTES: usize = 1 << 20;
 
@@ -43,7 +43,8 @@ pub(crate) struct PlannedLevel {
 }
 
 pub(crate) enum PlannedRows {
-    /// `id` begins the ids of the movements. `is_available` is true if the units lack the committed and reserved ones.
+    /// `id` is the prefix of the movements' ids. `is_available` is true if the quantities exclude committed and
+    /// reserved units.
     Levels {
         rows: Vec<Lined<PlannedLevel>>,
         is_available: bool,
@@ -150,15 +151,15 @@ struct LaterMovement {
     units: i64,
 }
 
-/// Makes the pieces of a plan, one after the other.
+/// Splits a plan into chunks, one at a time.
 pub(super) struct Chunks {
     plan: Arc<Plan>,
     change: u64,
     /// The log index at which the file came. A level without a time was counted then.
     came: u64,
-    /// The rows that are in pieces already.
+    /// The number of rows that earlier chunks have covered.
     done: usize,
-    /// The log index from which the history is still to be read; `None` before the first piece.
+    /// The log index from which the history is still to be read; `None` before the first chunk.
     unread: Option<u64>,
     /// The hashes of the plan's SKUs.
     skus: HashSet<u64>,
@@ -181,7 +182,7 @@ fn copied<T: Clone>(rows: &[Lined<T>]) -> (Vec<T>, Vec<u64>) {
     rows.iter().map(|lined| (lined.row.clone(), lined.line)).unzip()
 }
 
-/// Copies the first rows, up to the bytes of a piece.
+/// Copies the first rows, until they reach `CHUNK_BYTES`.
 fn fitting<T: Clone + serde::Serialize>(rows: &[Lined<T>]) -> (Vec<T>, Vec<u64>) {
     let mut bytes = 0;
     let fit = rows.iter().take_while(|lined| {
@@ -198,7 +199,7 @@ impl Chunks {
         Self { plan, change, came: came.min(change), done: 0, unread: None, skus, hasher, later }
     }
 
-    /// The next piece, for the data at a log index.
+    /// The next chunk, for the data at a log index.
     pub(super) fn next(
         &mut self,
         data: &Data,

@@ -15,12 +15,14 @@ use schema::changes::{LocationQuery, NewName};
 /// Digits of the longest barcode.
 const DIGITS_MAX: usize = 14;
 
-/// A SKU without all that a spreadsheet or another program may change.
+/// A SKU without the details that a spreadsheet or another program may change: letter case, punctuation, leading zeros
+/// and added decimals.
 pub(super) fn loose(sku: &str) -> String {
     name_key(without_decimals(sku).unwrap_or(sku)).trim_start_matches('0').into()
 }
 
-/// The SKU that a cell names. Refuses an unknown one that is what a spreadsheet makes of a known one.
+/// The SKU that a cell names. Rejects an unknown SKU that looks like a known one after a spreadsheet has read it as a
+/// number.
 pub(super) fn sku(data: &Data, cell: &str, reading: &mut Reading) -> Result<String, String> {
     let sku = data.sku_named(cell);
     if sku.is_empty() || sku.len() > NAME_LEN_MAX {
@@ -48,7 +50,7 @@ pub(super) struct Locations {
     /// The location of rows that name none.
     pub(super) default_location: String,
     existing: BTreeSet<String>,
-    /// What a person has said: the ledger's names by the file's. An empty one leaves the rows out.
+    /// The user's mapping from the file's location names to the ledger's. An empty target skips the rows.
     named: BTreeMap<String, String>,
     /// The locations that the ledger does not know, each with the known one that is spelt almost the same.
     pub(super) new: Vec<NewName>,
@@ -124,7 +126,8 @@ impl Locations {
         }))
     }
 
-    /// Takes the locations of a shop's export, which are the shop's names. A single one is the ledger's single one.
+    /// Maps the shop's own location names in its export. A single unknown name stands for the default location, if that
+    /// was chosen or is the only one.
     pub(super) fn of_shop(
         &mut self,
         names: &BTreeSet<&str>,
@@ -157,7 +160,7 @@ impl Locations {
         Ok(())
     }
 
-    /// What a person has said of a location, or of one that it lies inside of.
+    /// The user's mapping for a location, or else for its nearest parent in a path such as `WH/Stock/Shelf`.
     fn mapped_location(&self, name: &str) -> Option<&String> {
         let mut outer = std::iter::successors(Some(name), |name| Some(name.rsplit_once('/')?.0));
         outer.find_map(|name| self.named.get(&name_key(name)))

@@ -133,7 +133,8 @@ pub fn shown(
     lowest
 }
 
-/// Returns true if the channel shows what the ledger has pushed to it. That lacks the buffers and the shares of the others.
+/// Returns true if the channel shows the quantities that the ledger has pushed. Those exclude the buffers and the other
+/// channels' shares.
 #[must_use]
 pub fn shows_ledger(data: &Data, name: &str, channel: &Channel) -> bool {
     channel.definition.receives_pushes()

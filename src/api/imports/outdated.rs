@@ -14,7 +14,7 @@ use context::wording::counted;
 use node::replica::history::{History, HistoryError};
 use runtime::clock::{now_ms, rfc3339};
 
-/// The age of the oldest movement that is looked at, and the most movements.
+/// The bounds of the search through the history: the age of a movement, and the number of movements.
 const AGE_MS_MAX: u64 = 7 * DAY_MS;
 const MOVEMENTS_MAX: usize = 100_000;
 /// Log entries that are read together.
@@ -24,8 +24,8 @@ const SHIFT_MS: u64 = 12 * HOUR_MS;
 /// SKUs that the warning names.
 const NAMED_MAX: usize = 5;
 
-/// A warning of rows that would take back recent movements: they have the quantity from before one of these. A shop shows other
-/// quantities than the ledger, so in its export any difference counts.
+/// Warns of rows that would revert recent movements, because they have the quantity from before one of them. In a
+/// shop's export any difference counts, because a shop shows other quantities than the ledger.
 pub(super) fn warning(
     plan: &Plan,
     data: &Data,
@@ -43,7 +43,7 @@ pub(super) fn warning(
     let untimed = unedited.map(|lined| &lined.row).filter(|row| row.at.is_none()).filter(differs);
     let levels: HashMap<_, _> = untimed.map(|row| ((&row.sku, &row.location), row)).collect();
     let first = history.first_after(now_ms().saturating_sub(AGE_MS_MAX), index)?;
-    // The newest movement that decides on a level: a count clears it.
+    // The newest conclusive movement decides whether a row is outdated. If that is a count, the row is not.
     let mut is_outdated = HashMap::new();
     let (mut end, mut read) = (index + 1, 0);
     while end > first && read < MOVEMENTS_MAX && is_outdated.len() < levels.len() {

@@ -116,7 +116,8 @@ pub(super) fn known_as<'a>(data: &'a Data, reference: &'a str) -> &'a str {
         .map_or(reference, String::as_str)
 }
 
-/// Turns the units that have arrived so far into those of the delivery without a name, and notes a count that came between.
+/// Converts a running total of received units into the units of the unnamed partial receipt. Adds a note if the stock
+/// was counted since they arrived.
 fn compare(
     data: &Data,
     line: &ReceiptLine,
@@ -196,8 +197,8 @@ fn add(
     Ok(())
 }
 
-/// The lines that take back what the last file of a delivery had and this one lacks. A file that lacks lines is either a
-/// corrected one, or that of a further delivery. If it could be both, a person must say which.
+/// The lines that revert the rows which the last file of a partial receipt had and this file lacks. A file with fewer
+/// lines is either a correction or a further partial receipt. If it could be both, a person must say which.
 fn lacking(
     receipt: &Receipt,
     lines: &Lines,
@@ -221,7 +222,8 @@ fn lacking(
             } else {
                 row.expected == expected
             };
-            // The rest of a line may be as many units as its first part.
+            // An equal quantity is no sign of a repeated line while units are open: the rest may be as large as the
+            // first part.
             let may_be_rest = !has_expected && line.expected > Some(line.total());
             same += usize::from(is_same && !may_be_rest && arrived.or(expected).is_some());
         } else if arrived.or(expected).is_some()

@@ -103,7 +103,7 @@ impl Import {
         patiently(|| admin.barrier()).await?;
         admin.check_is_set_up()?;
         let name = query.name.as_deref().unwrap_or("upload");
-        // The end of a path says most.
+        // A long name is cut at its start, because the end of a path identifies the file.
         let name = name.chars().skip(name.chars().count().saturating_sub(NAME_LEN_MAX)).collect();
         let came = admin.read().index();
         Ok(Self { admin: admin.clone(), query, name, token, feed: None, came, _turn: None })
@@ -129,7 +129,7 @@ impl Import {
         self.run_on(|state| plan(state.data()))
     }
 
-    /// The same for a plan that needs the indexes of the state.
+    /// Like `run`, for a plan that needs the indexes of the state.
     pub(super) fn run_on(
         self,
         plan: impl FnOnce(&State) -> Result<Plan, Problem> + Send + 'static,
@@ -378,7 +378,8 @@ fn repeating(id: u64, mut response: Imported) -> Imported {
     Imported { change: Some(id), repeated, ..response }
 }
 
-/// Gives the counted units beside each level that ends with others, so that a person sees a wrong time of the count.
+/// Adds the counted units to each previewed level that ends at another quantity, so that a person can spot a wrong
+/// count time.
 fn record_counted(plan: &Plan, preview: &mut Preview) {
     let PlannedRows::Levels { rows, is_available: false, .. } = &plan.rows else { return };
     let timed = rows.iter().map(|lined| &lined.row).filter(|row| row.at.is_some());
@@ -389,7 +390,8 @@ fn record_counted(plan: &Plan, preview: &mut Preview) {
     }
 }
 
-/// Says so if another file has received goods under a reference of this one. A receipt knows of such goods.
+/// Warns if another file has received goods under a reference of this one. A receipt needs no warning, because it
+/// accounts for such goods.
 fn received_before(data: &Data, header: &ChangeHeader) -> Option<String> {
     let mut others = data.changes.by_id().iter().rev().filter(|(_, change)| {
         change.undo.is_none()

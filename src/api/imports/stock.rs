@@ -104,7 +104,8 @@ pub(crate) fn plan(
             PlannedRows::Movements(requests(data, &id, rows, &mut locations, &mut reading))
         }
     };
-    // An import that broke off goes on by the number of its rows, so other conflicts make it another import.
+    // An interrupted import resumes by its row number. So the edited lines are part of the digest: with other
+    // conflicts, it is another import.
     let meaning = (location_query, counted_at);
     let digest =
         if edited.is_empty() { file.digest(&meaning) } else { file.digest(&(meaning, &edited)) };

@@ -146,7 +146,7 @@ impl Upload {
         Ok(FileLayout { sheets, has_header, headings, rows, fields: fields.collect() })
     }
 
-    /// Hash of the file and of all that says what it means.
+    /// Hash of the file and of all options that affect how it is read.
     pub(super) fn digest(&self, options: &impl std::fmt::Debug) -> Key {
         let FileQuery { columns, sheet, encoding, .. } = &self.query;
         let options = format!("{:?}", (columns, sheet, encoding, options));

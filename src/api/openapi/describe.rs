@@ -38,8 +38,8 @@ pub(crate) fn base() -> utoipa::openapi::OpenApi {
     api
 }
 
-/// Adds what the handlers do not list themselves: the scope, the responses of the token check and of the request's parsing,
-/// the header `Change-Key`, and a text for every status.
+/// Adds the parts that the handlers do not list themselves: the scope, the responses of the token check and of the
+/// request's parsing, the header `Change-Key`, and a text for every status.
 pub(crate) fn complete(api: &mut utoipa::openapi::OpenApi, scope: Option<Scope>) {
     for operation in api.paths.paths.values_mut().flat_map(operations) {
         if let Some(scope) = scope {

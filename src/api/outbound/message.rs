@@ -25,7 +25,6 @@ pub struct Message<'a> {
 
 /// The sold-out products, the low products or the edits of a digest.
 pub struct DigestSection<T> {
-    /// Their number.
     pub count: usize,
     /// The first of them.
     pub first: Vec<T>,

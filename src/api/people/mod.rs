@@ -35,7 +35,6 @@ pub(crate) const ROUTES: &[Route] = routes! {
     Admin: list, invite, invite_again, put, remove, totp::reset;
 };
 
-/// Most characters of a name.
 const NAME_CHARS_MAX: usize = 60;
 
 fn stored_role(role: &OpenEnum<UserRole>) -> Result<PersonRole, Problem> {

@@ -14,7 +14,6 @@ use context::Problem;
 use schema::access::PASSWORD_LEN_MIN;
 
 const PASSWORD_LEN_MAX: usize = 256;
-/// Fewest different characters of a password.
 const DISTINCT_CHARS_MIN: usize = 4;
 /// Fewest characters of a password besides the names of the person and the product.
 const UNRELATED_CHARS_MIN: usize = 8;

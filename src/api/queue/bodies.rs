@@ -19,7 +19,7 @@ pub(crate) fn read(
     Ok(stored(bodies, message)?.map(|stored| parsed(stored, message)))
 }
 
-/// The same, with the body as the text of a response. A published body is JSON already, and is only checked.
+/// Like `read`, with the body as the text of a response. A published body is JSON already, and is only checked.
 pub(crate) fn read_text(
     bodies: &mut Bodies,
     message: &Message,

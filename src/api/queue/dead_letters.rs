@@ -156,7 +156,6 @@ pub(crate) enum DeadItem {
     Delivery(DeadDelivery),
 }
 
-/// A dead letter with its body.
 struct DeadLetterWithBody<'a> {
     id: MessageId,
     dead: &'a queue::GivenUpMessage,

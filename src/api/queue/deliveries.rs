@@ -137,7 +137,7 @@ pub(crate) async fn redrive(
                     chunks.count += count;
                     break;
                 }
-                // Another request did this piece under the same key, so use its count.
+                // Another request did this chunk under the same key, so use its count.
                 RetryResult::DoneBefore(count) => chunks.count += count,
                 RetryResult::Ended => return Ok(chunks.count),
             }
@@ -216,7 +216,7 @@ enum RetryResult {
     Done(u64),
     /// A request under the same key was done before, and changed this many letters.
     DoneBefore(u64),
-    /// Another request under the same key has finished all pieces.
+    /// Another request under the same key has finished all chunks.
     Ended,
 }
 

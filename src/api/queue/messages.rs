@@ -435,7 +435,7 @@ async fn leased_messages(
         });
         LeasedMessages { messages: messages.collect() }
     };
-    // One record is read sooner than another thread is woken.
+    // Reading one record inline is faster than waking another thread.
     if is_single {
         return Ok(read());
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::shops::{SHOPS, Shop};
 use crate::{Hint, LineError, Reading, name, quoted};
 
-/// Letters from which a heading that differs from a field's name by one is taken for a typing error.
+/// The shortest length at which a heading that differs from a field's name by one letter counts as a typo.
 const MISSPELT_LEN_MIN: usize = 6;
 /// Headings that a message lists.
 const LISTED_MAX: usize = 12;
@@ -45,7 +45,7 @@ pub(crate) enum Field {
     Component,
 }
 
-/// Headings that say no more than "so many", as [keys](key).
+/// Generic headings for a quantity that do not say which one, as [keys](key).
 pub(crate) const QUANTITY: &str =
     "quantity qty qnty quantities units pieces pcs menge anzahl quantite cantidad quantita aantal";
 
@@ -290,7 +290,7 @@ impl Columns {
         self.keyed("escrowed hash").is_some()
     }
 
-    /// How much it looks like a header.
+    /// A score of how much the row looks like a header; higher is more likely.
     pub(crate) fn rank(&self) -> impl Ord + use<> {
         (self.is_header(), self.found.len(), self.keys.iter().filter(|key| !key.is_empty()).count())
     }

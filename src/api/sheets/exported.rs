@@ -9,9 +9,7 @@ use jiff::Timestamp;
 /// A level at the time of its export.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExportedLevel {
-    /// The units on hand.
     pub on_hand: i64,
-    /// The available units.
     pub available: i64,
     /// The time of the export.
     pub at: u64,

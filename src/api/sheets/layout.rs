@@ -9,7 +9,6 @@ const ROWS_MAX: usize = 3;
 const COLUMNS_MAX: usize = 100;
 const CELL_LEN_MAX: usize = 60;
 
-/// The kinds of file.
 #[derive(Clone, Copy)]
 pub enum FileKind {
     /// Levels or movements.

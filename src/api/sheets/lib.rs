@@ -63,7 +63,7 @@ pub struct Sheet {
     pub csv: String,
 }
 
-/// What a person says about a file.
+/// The user's options for reading a file.
 #[derive(Clone, Copy, Default)]
 pub struct FileOptions<'a> {
     /// The columns of some fields: `sku=Item,on_hand=Qty`. `location=` says that there is none.
@@ -113,7 +113,7 @@ impl std::fmt::Display for LineError {
     }
 }
 
-/// All that reading a file found besides its rows.
+/// The errors, hints and notes from reading a file.
 #[derive(Debug, Default)]
 pub struct Reading {
     /// The number of wrong rows.
@@ -161,13 +161,12 @@ impl Reading {
         }
     }
 
-    /// The number of rows that were left out.
     #[must_use]
     pub fn left_out(&self) -> u64 {
         self.left_out.values().map(|rows| rows.count).sum()
     }
 
-    /// All that was assumed or left out, for a person.
+    /// The assumptions and the skipped rows, as notes for a person.
     #[must_use]
     pub fn notes(&self) -> Vec<String> {
         let left_out = self.left_out.iter().map(|(what, LeftOut { count, lines })| {

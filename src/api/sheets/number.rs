@@ -6,8 +6,8 @@ use crate::{name, quoted};
 /// Words that may follow a number of pieces.
 const CHUNKS: &str = "pc pcs pcs. piece pieces unit units ea each x stk stk. stück";
 
-/// A number of a workbook or of JSON as text. A fraction never has three digits, which could be a thousand's. A number
-/// with more digits than a spreadsheet keeps is written as that shows it.
+/// Formats a number of a workbook or of JSON. A fraction never gets exactly three digits, because `1.250` could be read
+/// as 1250. A number with more digits than a spreadsheet keeps gets an exponent, as in the spreadsheet.
 #[must_use]
 pub fn decimal(number: f64) -> String {
     if number.abs() >= 1e15 {
@@ -60,7 +60,7 @@ fn without_exponent(cell: &str) -> Option<String> {
     Some(format!("{number:.6}"))
 }
 
-/// Ten-thousandths with two or four decimals. Three could be read as a thousand's digits.
+/// Formats ten-thousandths with two or four decimals. With three, the point could be read as a thousands separator.
 #[must_use]
 pub fn money_text(amount: i64) -> String {
     let text = format!("{}.{:04}", amount / 10_000, amount % 10_000);
@@ -83,7 +83,7 @@ fn exact(cell: &str) -> Option<i64> {
 pub(crate) struct Numbers {
     /// The decimal mark, if a cell shows it.
     mark: Option<char>,
-    /// True if a cell other than 0 has no decimals. Then no other has three.
+    /// True if a cell other than 0 is a plain integer. Then three digits after a mark in another cell are not decimals.
     has_bare: bool,
 }
 
@@ -121,7 +121,8 @@ impl Digits {
 }
 
 impl Numbers {
-    /// Learns from one cell. Returns true if it has a mark that may part thousands or decimals.
+    /// Learns the number format from one cell. Returns true if its mark could be either a thousands separator or a
+    /// decimal point.
     pub(crate) fn see(&mut self, cell: &str) -> bool {
         if cell.bytes().all(|byte| byte.is_ascii_digit()) {
             self.has_bare |= cell != "0";

@@ -10,7 +10,7 @@ use crate::table::Row;
 /// one another.
 pub(crate) struct Shop {
     pub(crate) name: &'static str,
-    /// Headings of which the header has each.
+    /// The headings that identify this export. The header must have all of them.
     pub(crate) marks: &'static [&'static str],
     /// The headings of fields, the best one first. A field with none is not read. Others have their usual names.
     pub(crate) columns: &'static [(Field, &'static str)],

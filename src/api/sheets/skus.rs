@@ -88,7 +88,7 @@ fn yes_or_no(cell: &str) -> Result<i64, String> {
     }
 }
 
-/// The number that a row of sums would add up.
+/// The row's cost, or else its reorder point: the number that a totals row would add up.
 fn summed(row: &Row<'_>) -> Option<i64> {
     let field = if row.columns.has(Cost) { Cost } else { LowAt };
     crate::number::money(field.name(), row.text(field)?).ok()
@@ -124,7 +124,7 @@ pub(crate) fn descriptions(
             reading.leave_out(row.line, "without a SKU");
             return Ok(());
         };
-        // With quantities, those tell the rows of sums.
+        // If the file has quantities, those identify the totals rows instead.
         if has_numbers && !has_stock && sums.sku_of(row, Ok(summed(row)), reading)?.is_none() {
             return Ok(());
         }

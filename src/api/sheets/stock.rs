@@ -69,15 +69,12 @@ const OF_RECEIPT: &str = "ordered qtyordered orderedqty received qtyreceived rec
 /// The words with which a row of sums begins.
 const SUMS: &str = "total totals totale subtotal grandtotal sum summe gesamt gesamtsumme zwischensumme somme totaal";
 
-/// The rows of a file of stock.
 pub enum StockRows {
     /// Counted quantities.
     Levels(Levels),
-    /// Movements.
     Movements(Vec<MovementRow>),
 }
 
-/// A file of levels.
 #[derive(Default)]
 pub struct Levels {
     pub rows: Vec<LevelRow>,
@@ -185,7 +182,7 @@ fn looks_like_receipt(columns: &Columns) -> bool {
     columns.shop.is_none() && (columns.has(Field::Reference) || columns.keyed(OF_RECEIPT).is_some())
 }
 
-/// To set the levels to the quantities of a purchase order would lose the stock that was there.
+/// Rejects a file that may be a purchase order. Setting the levels to its quantities would lose the existing stock.
 fn check_is_no_receipt(columns: &Columns) -> Result<(), LineError> {
     let is_bare = columns.of(OnHand) == columns.keyed(QUANTITY) && !columns.is_named(OnHand);
     if is_bare && columns.has(OnHand) && looks_like_receipt(columns) {

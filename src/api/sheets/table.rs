@@ -20,10 +20,8 @@ const TITLE_ROWS_MAX: usize = 50;
 const COLUMNS_MAX: usize = 16_384;
 /// Different names in a file of JSON objects.
 const NAMES_MAX: usize = 200;
-/// Most bytes of one row.
 const ROW_BYTES_MAX: usize = 1 << 20;
 
-/// The form of a text.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Form {
     Separated(u8),
@@ -403,8 +401,8 @@ impl Row<'_> {
         (0..self.cells.len()).filter_map(|column| self.at(column))
     }
 
-    /// A text of a field as it was before a spreadsheet was kept from changing it. In JSON, a sheet or a guarded cell, the
-    /// spaces around it may be meant.
+    /// The text of a field without the guard that keeps a spreadsheet from converting it. In JSON, a sheet or a guarded
+    /// cell, the surrounding spaces are kept, because they may be intended.
     pub(crate) fn exact(&self, field: Field) -> Option<&str> {
         let (text, raw) = (self.text(field)?, self.cells.get(self.columns.of(field)?)?);
         Some(match self.form {
@@ -420,7 +418,7 @@ impl Row<'_> {
         })
     }
 
-    /// Such a text without the spaces around it.
+    /// Like `exact`, but trimmed and decoded.
     pub(crate) fn word(&self, field: Field) -> Option<String> {
         self.exact(field).map(|text| self.decoded(trimmed(text)))
     }
@@ -431,7 +429,8 @@ impl Row<'_> {
         if is_encoded { types::text::decoded(text) } else { text.into() }
     }
 
-    /// The SKU, which is checked unless JSON, a guard or our own workbook says that it is meant as it stands.
+    /// The row's SKU. It is checked for damage by a spreadsheet, unless it comes from JSON, a guarded cell or our own
+    /// workbook.
     pub(crate) fn sku(&self) -> Result<Option<String>, String> {
         let Some(sku) = self.exact(Field::Sku) else {
             return Ok(self.columns.shop.and_then(|shop| (shop.sku)(self)));

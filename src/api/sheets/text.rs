@@ -11,7 +11,7 @@ use crate::{LineError, Reading, quoted};
 const SAMPLE_BYTES: usize = 512;
 /// Bytes by which a code page is recognised. The detector is slow, so it gets only lines that are not ASCII.
 const CODE_PAGE_SAMPLE_BYTES: usize = 64 << 10;
-/// The beginnings of files that are no table, with the cure.
+/// The first bytes of file types that hold no table, each with an error that names the fix.
 const OTHERS: [(&[u8], &str); 4] = [
     (b"%PDF", "this is a PDF document; export the table as CSV or xlsx"),
     (b"\x1f\x8b", "this is a gzip archive; unpack it first"),

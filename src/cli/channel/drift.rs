@@ -106,7 +106,7 @@ fn add_answers(rows: &mut Rows, drifts: &[&DriftDetails]) {
     add_column(rows, "if_rejected", drifts.iter().map(|drift| cell(&drift.if_rejected)));
 }
 
-/// A further table of drifts in shops, if there are any.
+/// An additional table with the drifts in shops; empty without any.
 pub(in crate::cli) fn question_rows(drifts: &[DriftDetails]) -> Rows {
     if drifts.is_empty() {
         return Rows::new();

@@ -82,7 +82,7 @@ pub(crate) async fn go_live(
     Ok(())
 }
 
-/// The same without the channel's table. Returns `None` after a dry run.
+/// Like `go_live`, without printing the channel's table. Returns `None` after a dry run.
 pub(crate) async fn make_live(
     target: &NodeAddress,
     channel: &str,

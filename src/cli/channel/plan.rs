@@ -50,7 +50,6 @@ pub(crate) struct PlanArgs {
     target: NodeAddress,
 }
 
-/// The input of a plan.
 struct PlanInput {
     /// Units an hour, by channel.
     channels: Vec<(String, f64)>,

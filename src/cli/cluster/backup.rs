@@ -193,7 +193,7 @@ fn bucket(url: &str, of_config: Option<S3>) -> Result<S3Bucket, String> {
     }
     let uri: hyper::Uri = url.parse().map_err(|_| format!("{url}: this is no URL"))?;
     let host = uri.host().unwrap_or_default();
-    // A person who types http:// has asked for it by name.
+    // A person who types `http://` has chosen plain HTTP explicitly.
     connectors::settings::allow_plain_http(&[host.into()]);
     let fix = "name a node's --config, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
     let s3 = S3::of_environment(region(host))
@@ -294,7 +294,7 @@ pub(crate) async fn list(source: BackupSource) -> Result<(), CommandError> {
 pub(crate) async fn check(source: BackupSource) -> Result<(), CommandError> {
     let found = source.fetch().await?;
     found.check_recovery_key().await?;
-    // A missing key is no verdict on the backup.
+    // Fail early if a key is missing, so that the check does not report the backup as damaged.
     found.keys.open(&found.file).map_err(|error| found.failed(&error))?;
     let check = move || {
         let mut scratch = found.file.clone().into_os_string();

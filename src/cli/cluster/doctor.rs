@@ -74,7 +74,7 @@ fn diagnose(responses: &[Result<NodeHealth, String>]) -> Diagnosis {
             findings.push(found.clone());
         }
     }
-    // The members say whether a node is down. It may be only this machine that does not reach it.
+    // Only the members can tell that a node is down. This machine may be the only one that cannot reach it.
     for (n, reason) in responses.iter().filter_map(|response| response.as_ref().err()).enumerate() {
         let fix = "See that it runs, and check --node, --token and --ca.";
         findings.push(finding(

@@ -411,7 +411,8 @@ fn other_release(status: &ClusterStatus) -> Option<Vec<String>> {
     (!named.is_empty()).then(|| vec!["other release".into(), named])
 }
 
-/// The leader. A node remembers one that has died, and one without a majority commits nothing.
+/// The leader as a table cell. A node may remember a leader that has died or lost its majority, which is shown as the
+/// former one.
 fn leader(status: &ClusterStatus) -> String {
     let voters = || status.members.iter().filter(|member| member.voter);
     let has_majority = 2 * voters().filter(|voter| voter.reachable).count() > voters().count();

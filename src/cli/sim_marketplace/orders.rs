@@ -10,7 +10,6 @@ pub(super) const ALL: &str = "outage none|slow MS|error STATUS|limit SECONDS|tim
     pay|ship|cancel|out-of-stock|resell [ORDER]; copy amazon|ebay|walmart NUMBER SKU UNITS; flash ORDERS; overwrite UNITS; expire; \
     rename SKU TEXT; delete SKU; remake SKU UNITS; subscriptions [off|delete]; show; help";
 
-/// One instruction.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum ShopInstruction {
     /// Sets the outage of its API.
@@ -69,7 +68,6 @@ pub(super) enum OrderChange {
     Resell,
 }
 
-/// Most orders of one flash sale.
 const FLASH_ORDERS_MAX: u32 = 100_000;
 
 impl ShopInstruction {

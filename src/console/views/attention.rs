@@ -323,7 +323,7 @@ async fn decide(visit: &Visit) -> Outcome {
         Err(rejection) if rejection.is_outdated => return Ok(Done::new(rejection.text).into()),
         decided => decided?.change,
     };
-    // A decision on an ERP's quantity is no change.
+    // A decision on an ERP's quantity records no change, so it has no undo.
     let done = match (change, accept) {
         (None, true) => "The difference is applied.",
         _ => super::stock::off_sale::answered(accept),
@@ -335,7 +335,7 @@ async fn feed(visit: &Visit) -> Outcome {
     #[derive(Deserialize)]
     struct Input {
         feed: String,
-        /// When the file came that the person saw.
+        /// The arrival time of the file that the person saw.
         since: Option<String>,
         accept: bool,
     }
@@ -444,7 +444,7 @@ async fn retry(visit: &Visit) -> Outcome {
         .into())
 }
 
-/// Enters a location behind the others, which says that it is no misspelling, or takes it out again.
+/// Appends a location to the ordered list, which confirms that it is no misspelling, or removes it again.
 async fn keep_location(visit: &Visit) -> Outcome {
     #[derive(Deserialize)]
     struct Input {

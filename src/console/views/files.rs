@@ -293,7 +293,7 @@ impl ImportForm {
         })
     }
 
-    /// The earlier deliveries of a receipt. Its list is always a further one.
+    /// The earlier partial receipts under the form's reference. The form's list always counts as a further one.
     async fn earlier(&self, visit: &Visit) -> Result<Option<Earlier>, Rejection> {
         if self.kind != "receipt" || self.reference.trim().is_empty() {
             return Ok(None);

@@ -167,7 +167,7 @@ struct Rules {
 }
 
 impl Rules {
-    /// The place of the rule that counts for a SKU. For a pattern, that of a rule which would hide it.
+    /// The index of the rule that applies to a SKU. For a pattern, that of the first rule which would hide it.
     fn place(&self, sku: &str) -> usize {
         let applies = |rule: &Rule| {
             if rule.skus.is_empty() { covers(&rule.sku, sku) } else { rule.skus.contains(sku) }

@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Key, Millis, NodeId};
 
-/// The records of all credentials.
 pub type CredentialRecords = Arc<BTreeMap<CredentialId, CredentialRecord>>;
 
 /// Identifies a secret that gives access.
@@ -34,7 +33,6 @@ pub enum CredentialId {
 pub struct CredentialRecord {
     /// The person or token that created it.
     pub created_by: Option<String>,
-    /// The time of its creation.
     pub created_at: Option<Millis>,
     /// The newest use that a node has reported.
     pub used_at: Option<Millis>,

@@ -41,6 +41,5 @@ pub struct DeadLetter {
     pub received: Millis,
     /// When it became a dead letter.
     pub time: Millis,
-    /// How many times it was tried.
     pub attempts: u32,
 }

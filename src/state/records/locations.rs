@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::Millis;
 
-/// The kind of a location.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LocationKind {
     /// The seller's own stock.

@@ -72,7 +72,6 @@ pub struct MovementCause {
     pub reason: Option<Id>,
 }
 
-/// A changed order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrderChange {
     pub id: OrderId,
@@ -150,7 +149,6 @@ impl LedgerChange {
 }
 
 impl LevelState {
-    /// Copies the quantities of a level.
     #[must_use]
     pub fn of(location: Id, level: &Level) -> Self {
         let Level { on_hand, committed, reserved, escrowed, .. } = *level;
@@ -160,7 +158,6 @@ impl LevelState {
 }
 
 impl MovementCause {
-    /// Copies the fields of a movement.
     #[must_use]
     pub fn of(movement: &Movement) -> Self {
         Self {
@@ -223,7 +220,6 @@ impl OrderState {
 }
 
 impl OrderStage {
-    /// The stage of an order.
     #[must_use]
     pub fn of(order: &Order) -> Self {
         let any = |is: &dyn Fn(&OrderLine) -> bool| order.lines.values().any(is);

@@ -12,7 +12,6 @@ use crate::channel::connections::Sealed;
 use crate::limits::{PEOPLE_MAX, PERSON_INVITATION_MS, PERSON_SESSION_MS, PERSON_SESSIONS_MAX};
 use crate::{Key, Millis};
 
-/// All people of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct People {
     /// By [`login`].
@@ -21,7 +20,7 @@ pub struct People {
     first_owner: Option<Ticket>,
 }
 
-/// What a person may do.
+/// The permissions of a person.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PersonRole {
     /// Everything.
@@ -34,7 +33,6 @@ pub enum PersonRole {
     Viewer,
 }
 
-/// One person.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Person {
     /// The name with which they sign in, and which the history shows.
@@ -103,7 +101,6 @@ pub enum PeopleRequest {
     SetSecondFactor {
         /// The person.
         name: String,
-        /// The new factor.
         factor: Option<SecondFactor>,
         /// The person's session, if the request is their own. It must still be open.
         session: Option<Key>,
@@ -199,7 +196,6 @@ impl People {
         self.by_login.values()
     }
 
-    /// The person with a name.
     #[must_use]
     pub fn named(&self, name: &str) -> Option<&Person> {
         self.by_login.get(&login(name))

@@ -20,9 +20,7 @@ pub struct Amount {
 impl Amount {
     /// The ticks of one unit. Five decimals are exact, and so is a division by any number up to 16.
     pub const TICKS: i128 = 3_603_600_000;
-    /// Nothing.
     pub const ZERO: Self = Self { whole: 0, ticks: 0 };
-    /// One unit.
     pub const ONE: Self = Self { whole: 1, ticks: 0 };
     /// The largest whole amount.
     pub const MAX: Self = Self { whole: i64::MAX, ticks: 0 };
@@ -52,13 +50,11 @@ impl Amount {
         self.ticks == 0
     }
 
-    /// The units, rounded down.
     #[must_use]
     pub const fn floor(self) -> i64 {
         self.whole
     }
 
-    /// The units, rounded up.
     #[must_use]
     pub fn ceil(self) -> i64 {
         self.whole.saturating_add(i64::from(!self.is_whole()))

@@ -72,7 +72,6 @@ pub struct CatalogueItem {
     pub places: Vec<String>,
     /// The units that it shows, over all places.
     pub quantity: Option<i64>,
-    /// The way its stock is tracked.
     pub tracking: Option<Tracking>,
     /// True if the channel takes orders for it while its quantity is 0.
     #[serde(with = "formats::since_4")]

@@ -9,12 +9,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::order::UnpaidLine;
 
-/// A request of a shop's checkout.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckoutRequest {
     /// When it was made, by the channel's clock.
     pub at: Millis,
-    /// Its content.
     pub step: CheckoutStep,
 }
 
@@ -37,7 +35,6 @@ pub struct Cart {
     pub lines: Vec<CartLine>,
 }
 
-/// One line of a [`Cart`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct CartLine {
     /// The item and its quantity.

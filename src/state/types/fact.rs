@@ -88,7 +88,7 @@ pub enum Fact<T = String> {
         /// Log index of the newest [`Fact::Reload`] that this answers.
         asked: u64,
     },
-    /// The orders were polled up to `cursor`. What the poll found is in earlier deliveries.
+    /// The orders were polled up to `cursor`. The poll's results are in earlier deliveries.
     Polled {
         /// Where the next poll begins, by the channel's clock. Two nodes may poll at once, so the latest cursor is
         /// kept.
@@ -104,7 +104,7 @@ pub enum Fact<T = String> {
     },
     /// The channel's places that the next facts of this delivery are about, by the ids of their lines and removals.
     Places(Vec<(String, String)>),
-    /// From which of the channel's places lines of an order are shipped, also those that have left already.
+    /// The channel's places from which the lines of an order are shipped, including units that have already left.
     Assigned {
         /// The channel's id of the order.
         order: String,
@@ -242,7 +242,6 @@ pub enum ErasureRequest {
 pub struct MirroredLevel {
     /// The ledger's SKU.
     pub sku: String,
-    /// The units.
     pub free: i64,
 }
 

@@ -7,7 +7,6 @@ use crate::limits::QUANTITY_MAX;
 use crate::limits::{WINDOW_ADJUSTMENT_MS, WINDOW_RETURN_MS, WINDOW_SALE_MS};
 use serde::{Deserialize, Serialize};
 
-/// The kinds of movement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum MovementKind {
     /// Committed + q.

@@ -37,7 +37,6 @@ pub struct RemovalLine {
     pub listing: Option<String>,
     /// The SKU, if the payload names one.
     pub sku: Option<String>,
-    /// Units.
     pub quantity: i64,
     /// The reason for the removal.
     pub removal: Removal,
@@ -73,7 +72,6 @@ impl Removal {
 pub struct RemainingUnits {
     /// The channel's id of the line.
     pub line: String,
-    /// Units.
     pub units: i64,
 }
 
@@ -84,7 +82,6 @@ pub struct AssignedUnits {
     pub line: String,
     /// The channel's id of the place.
     pub place: String,
-    /// How many.
     pub units: i64,
 }
 
@@ -97,7 +94,6 @@ pub struct UnpaidOrder {
     pub version: Millis,
     /// How long the channel holds the units from then on.
     pub for_ms: Millis,
-    /// The units.
     pub lines: Vec<UnpaidLine>,
 }
 
@@ -108,7 +104,6 @@ pub struct UnpaidLine {
     pub listing: Option<String>,
     /// The SKU, if the payload names one.
     pub sku: Option<String>,
-    /// Units.
     pub quantity: i64,
 }
 
@@ -189,7 +184,7 @@ impl ImagePrecision {
 /// The effect of an order's status on its units.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OrderStatus {
-    /// Nothing that the lines do not say.
+    /// The status adds nothing to the lines.
     #[default]
     Plain,
     /// All units will be shipped, also those that an earlier status wrote off.

@@ -30,7 +30,6 @@ pub const HALF_LIFE_DEFAULT_MS: Millis = 7 * DAY_MS;
 pub struct Policy {
     /// The SKUs that it applies to: `*` stands for any characters, `?` for one.
     pub sku: String,
-    /// The mode of allocation.
     pub mode: Mode,
     /// The proportions of the shares, in `split` mode.
     pub weights: Weights,
@@ -71,7 +70,6 @@ pub enum Preorders {
     Units(i64),
 }
 
-/// The modes of allocation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Mode {
     /// Every channel shows all that is available, less its buffer. They can oversell each other for as long as a push

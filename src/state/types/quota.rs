@@ -25,7 +25,6 @@ pub struct QuotaEvent {
     pub token: Option<String>,
 }
 
-/// The kinds of events.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum QuotaEventKind {
     /// The holder has a journal, and may be granted quotas.
@@ -55,7 +54,6 @@ pub enum QuotaEventKind {
 /// Units reserved from quotas.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QuotaReservation {
-    /// The reservation's id.
     pub id: String,
     /// The units, by SKU and location.
     pub lines: Vec<ReservedLine>,
@@ -122,7 +120,6 @@ pub struct Holder {
     pub book: u64,
 }
 
-/// One line of a reservation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReservedLine {
     pub sku: String,

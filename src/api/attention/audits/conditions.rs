@@ -59,8 +59,8 @@ pub(crate) fn is_incomplete(view: &AuditView) -> bool {
     view.audit.report.as_ref().is_some_and(|report| report.gap.is_some())
 }
 
-/// The reasons why an audit proves too little. Missing orders and doubted masters are not listed for attention, because their
-/// causes are.
+/// The reasons why an audit cannot verify all listings. Missing orders and masters in doubt raise no alert here,
+/// because their causes do.
 pub(super) fn shortcomings(view: &AuditView) -> Vec<Condition> {
     let channel = view.channel.as_deref().unwrap_or_default();
     let own = of_audit(view)

@@ -30,7 +30,8 @@ use tokio::time::Instant;
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// The time between the two looks of an audit, and the least between two looks at its open findings.
 const RECHECK_DELAY: Duration = Duration::from_secs(3);
-/// Looks at open findings take one part in this many of a processor's time.
+/// The pause after a recheck of open findings is at least this many times as long as the recheck, which bounds its CPU
+/// use.
 const FOLLOW_UP_PARTS: u32 = 100;
 /// Movements of one SKU that are searched for sales without an order.
 const MOVEMENTS_MAX: usize = 10_000;
@@ -211,8 +212,8 @@ fn compare_with_masters(data: &Data, history: &History) -> Result<Findings, Hist
     Ok(findings)
 }
 
-/// Returns true if sales without an order, such as those through the API, can explain the units beyond the ordered ones.
-/// Only sales count since the level last had no committed unit.
+/// Returns true if sales without an order, such as those through the API, can explain the committed units beyond
+/// `ordered`. The search goes back only to the last time that the level had no committed units.
 fn is_sold_directly(
     data: &Data,
     history: &History,

@@ -99,7 +99,8 @@ pub(super) async fn check(
     Ok(is_moved)
 }
 
-/// Accepts a site that gives the shop's home page. The state keeps such a channel live, so it cannot count as a new shop.
+/// Accepts a site that serves the shop's home page as the same shop. The state keeps such a channel live, so it cannot
+/// count as a new shop.
 const fn check_alias(orders: SharedOrders, answer: Option<bool>) -> Result<(), &'static str> {
     match (orders, answer) {
         (_, Some(false)) => Err(

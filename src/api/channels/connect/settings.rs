@@ -44,7 +44,7 @@ pub(super) struct RequestedConnection {
     pub(super) stored: ChannelSettings,
     /// A person's answer to whether a new address is that of the same shop.
     pub(super) shop_moved: Option<ShopMoved>,
-    /// Why the credentials that the cluster has do not count.
+    /// Why the stored credentials were discarded, if they were.
     dropped: Option<String>,
 }
 

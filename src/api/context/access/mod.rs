@@ -20,7 +20,6 @@ pub struct AccessCache {
 }
 
 impl AccessCache {
-    /// The cache of a replica.
     #[must_use]
     pub fn of(replica: &Shared) -> Arc<Self> {
         let tokens = tokens::StoredTokenCache::of(replica);

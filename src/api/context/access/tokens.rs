@@ -25,7 +25,7 @@ type Tokens = Arc<[AdminToken]>;
 /// The decrypted tokens of the cluster, so that a request needs neither the replica's lock nor the key.
 pub(super) struct StoredTokenCache {
     settings: watch::Receiver<SealedSettingsByName>,
-    /// The tokens, after the settings that they were read from.
+    /// The settings that the tokens were decrypted from, and those tokens.
     opened: Mutex<(SealedSettingsByName, Tokens)>,
 }
 

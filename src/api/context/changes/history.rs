@@ -130,7 +130,7 @@ impl AdminApi {
         Some(Box::pin(async move { self.commit_action(token.as_deref(), request).await }))
     }
 
-    /// Spares the current action its note, if its command at this log index has begun a change.
+    /// Marks the current action as needing no note, if its command at this log index has begun a change.
     pub fn observe_change(&self, index: u64) {
         let _ = CURRENT.try_with(|action| {
             let is_change = self.read().state().data().changes.by_id().contains_key(&index);

@@ -84,7 +84,7 @@ pub const NAMED: &[(&str, &str, Option<Permanence>)] = &[
     ("former_disk_destroyed", "Wrote off the former disk of server {id}", Some(Performed)),
 ];
 
-/// The operations that a change key makes a change, which their rules name.
+/// The operations that become a change when sent with a change key. The state's rules name those changes.
 pub const NAMED_BY_RULES: &str = "book_movements put_sku rename_sku merge_sku archive_sku \
     unarchive_sku unlink_listings close_order take_return";
 

@@ -95,7 +95,8 @@ async fn asker(
     Ok(person)
 }
 
-/// Refuses an asker who could give others, by a login or a token, more than they may do themselves.
+/// Rejects a caller without all scopes. By creating a login or a token, they could grant more permissions than they
+/// have.
 pub fn check_allows_all(asker: &TokenDetails) -> Result<(), Problem> {
     let reason = "this needs the scopes read, write and admin";
     if asker.allows_all() { Ok(()) } else { Err(Problem::forbidden(reason.into())) }

@@ -28,10 +28,8 @@ pub struct Json<T>(pub T);
 /// A complete body.
 pub struct RequestBody(pub Bytes);
 
-/// The values in the URL's path.
 pub struct Path<T>(pub T);
 
-/// The parameters in the URL's query.
 pub struct Query<T>(pub T);
 
 impl<S: Send + Sync> FromRequest<S> for RequestBody {
@@ -57,7 +55,7 @@ impl RequestBody {
         self.parse()
     }
 
-    /// The same, for a type that keeps parts as text. They are checked as if they were read.
+    /// Like `json`, for a type with raw JSON fields. Those fields are validated as if they were parsed.
     pub fn json_with_raw<T: DeserializeOwned>(&self) -> Result<T, Problem> {
         self.json::<AnyJson>().and_then(|AnyJson| self.parse())
     }

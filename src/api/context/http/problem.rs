@@ -152,13 +152,12 @@ impl Problem {
         problem
     }
 
-    /// The error in words.
     #[must_use]
     pub fn detail(&self) -> &str {
         &self.detail
     }
 
-    /// Returns true if a later try may succeed.
+    /// Returns true if the error is transient, so that a retry may succeed.
     #[must_use]
     pub const fn is_passing(&self) -> bool {
         self.status == StatusCode::SERVICE_UNAVAILABLE.as_u16()

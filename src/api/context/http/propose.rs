@@ -120,31 +120,31 @@ impl AdminApi {
     }
 }
 
-/// A redrive in pieces. Under an `Idempotency-Key`, each piece has a key of its own, and so has the end. If the request
-/// is repeated, finished pieces count with their old results, and the rest is done unless the end was reached.
+/// A redrive in chunks. Under an `Idempotency-Key`, each chunk has its own key, and so has the end marker. If the
+/// request is repeated, finished chunks count with their stored results, and the rest runs unless the end was reached.
 pub struct RedriveChunks<'a> {
     topic: &'a str,
     under: Option<(Key, Key)>,
     next: u64,
-    /// How many messages the pieces affected.
+    /// How many messages the chunks affected.
     pub count: u64,
-    /// True if all pieces were finished by an earlier request.
+    /// True if an earlier request finished all chunks.
     pub ended: bool,
 }
 
 impl RedriveChunks<'_> {
-    /// The hashes of the next piece's key.
+    /// The hashes of the next chunk's key.
     fn key(&self) -> Option<(Key, Key)> {
         let (own, sent) = self.under?;
         Some((key(&[&own[..], &self.next.to_be_bytes()].concat()), sent))
     }
 
-    /// The hashes under which the state stores the next piece's response.
+    /// The hashes under which the state stores the next chunk's response.
     fn idempotency_hashes(&self) -> Option<(Key, Key)> {
         self.key().map(|once| of_topic(once, self.topic, "redrive"))
     }
 
-    /// Takes the key for a piece, and moves on to the next one.
+    /// Takes the key for a chunk, and moves on to the next one.
     pub fn take(&mut self) -> Option<(Key, Key)> {
         let taken = self.key();
         self.next += 1;
@@ -153,7 +153,7 @@ impl RedriveChunks<'_> {
 }
 
 impl AdminApi {
-    /// Finds the pieces that were already done under this key.
+    /// Finds the chunks that were already done under this key.
     pub async fn chunks<'a>(
         &self,
         topic: &'a str,
@@ -186,7 +186,7 @@ impl AdminApi {
         Ok(chunks)
     }
 
-    /// Records that there are no more pieces. Returns how many messages they affected.
+    /// Records that there are no more chunks. Returns how many messages they affected.
     pub async fn end(&self, chunks: RedriveChunks<'_>) -> Result<u64, Problem> {
         if let Some(idempotency) = chunks.idempotency_hashes()
             && !chunks.ended
@@ -268,7 +268,8 @@ pub fn lack(lack: &Lacking) -> String {
     format!("{requested} of {sku:?} wanted, {available} available{place}")
 }
 
-/// Repeats a request while the cluster does not agree. No step of a change counts twice.
+/// Retries a request after transient errors, such as an election. This is safe because no step of a change counts
+/// twice.
 pub async fn patiently<T, F: Future<Output = Result<T, Problem>>>(
     request: impl Fn() -> F,
 ) -> Result<T, Problem> {

@@ -37,7 +37,7 @@ pub fn no_cursor() -> Problem {
     Problem::bad_request("send `next` of the page before").at("cursor")
 }
 
-/// The first `limit` places after one, in order, and whether more follow.
+/// The first `limit` positions after `after`, in order, and whether more follow.
 pub fn first<T: Ord>(
     positions: impl Iterator<Item = T>,
     after: Option<T>,

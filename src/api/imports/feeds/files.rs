@@ -22,7 +22,6 @@ use schema::feeds::{FeedOutcome, FeedResult};
 /// Compressed bytes of a file that is held. It must fit into one command.
 const HELD_BYTES_MAX: usize = 7 << 20;
 
-/// A file of a feed.
 pub(super) struct FeedFile {
     pub(super) bytes: Bytes,
     /// When its levels were taken, if its source says so.
@@ -110,7 +109,8 @@ async fn decide(
     let (name, came, content) =
         (import.feed.clone().unwrap_or_default(), now_ms(), key(&file.bytes));
     let time = file.counted_at.clone().unwrap_or_else(|| rfc3339(came));
-    // An upload says that these are the levels now, also if they were the same an hour ago. A file at a URL may just be old.
+    // An upload states the current levels, even if they equal those of an hour ago. An unchanged file at a URL may just
+    // be stale.
     let is_sent = matches!(feed.settings.source, FeedSource::Upload(_));
     let reported = if is_sent || file.counted_at.is_some() { time.as_bytes() } else { &[] };
     let digest = key(&[&content[..], reported, &feed.since.to_be_bytes()].concat());

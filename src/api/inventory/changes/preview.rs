@@ -29,7 +29,7 @@ use schema::changes::{
 pub const LISTED_MAX: usize = 10;
 /// SKUs that are examined for new policies.
 const SAMPLE_MAX: usize = 100_000;
-/// Units from which the loss of half of the stock is large, and from which ten times the stock is.
+/// The fewest units for which losing half of the stock counts as a large change, and the same for a tenfold increase.
 const LARGE_FALL: i64 = 100;
 const LARGE_INCREASE: i64 = 1_000;
 /// A rise of one level that looks like an article's number.
@@ -66,7 +66,7 @@ pub async fn rehearse<T: Send + 'static>(
             let replica = node::replica::read(&replica);
             (replica.state().clone(), replica.index(), replica.history())
         };
-        // What the passing of time does is no part of the change.
+        // A tick runs first, so that expiries and other due work do not appear as effects of the change.
         let stamp = Stamp { index: index + 1, now: now_ms() };
         state.apply(stamp, Command::Tick);
         let (before, differences) = (state.data().clone(), LISTED_MAX);
@@ -99,7 +99,7 @@ impl Rehearsal {
         RehearsedChange { before, after, history: &self.history, skus: changed(before, after) }
     }
 
-    /// What the commands so far have done, once the work that they have begun is finished.
+    /// The effect of the commands so far, after the work that they have begun is finished.
     pub fn preview(&mut self) -> Preview {
         while self.data().changes.is_undoing() {
             let _ = self.apply(Command::Tick);
@@ -198,7 +198,7 @@ fn targets(data: &Data, sku: &str) -> BTreeMap<(String, String), Option<i64>> {
     listings.filter_map(target).collect()
 }
 
-/// Returns true if so many are a fifth of some things, and more than a chance.
+/// Returns true if `some` is at least a fifth of `all`, and too many for a coincidence: five, or all of at least two.
 #[must_use]
 pub const fn is_many(some: u64, all: u64) -> bool {
     (some >= 5 || some >= 2 && some == all) && some * 5 >= all

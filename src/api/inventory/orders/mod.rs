@@ -42,7 +42,8 @@ pub const ROUTES: &[Route] = routes! {
     Write: close, holds::release;
 };
 
-/// Orders that one page examines: of the index, where each costs a search in its bucket, and of all orders.
+/// The most orders that one page examines: through the index, where each costs a search in its bucket, and in a full
+/// scan.
 const INDEXED_MAX: usize = 2_000;
 const SCANNED_MAX: usize = 50_000;
 /// Orders of a removed channel that are closed concurrently.
@@ -92,7 +93,6 @@ fn none_of(field: &str, word: &str, names: &[&str]) -> Problem {
     Problem::bad_request(format!("{word:?} is none of {}", names.join(", "))).at(field)
 }
 
-/// A search for orders.
 struct OrderSearch {
     filters: OrderFilters,
     /// `None` for all.

@@ -49,7 +49,8 @@ impl MovementChecks {
         Ok(Self { locations: locations.await?, warnings: Vec::new() })
     }
 
-    /// Gives the locations of a movement the ledger's spelling, and says so if that changes one. A new one is a doubt.
+    /// Corrects the locations of a movement to the ledger's spelling, and returns a note if one changed. An unknown
+    /// location adds a warning.
     pub(super) fn respell(&mut self, movement: &mut MovementRequest) -> Option<String> {
         let mut note = None;
         for name in [&mut movement.location].into_iter().chain(&mut movement.to_location) {
@@ -124,7 +125,7 @@ impl ReceivedTransfers {
     }
 }
 
-/// The doubt about the quantity of a movement.
+/// The warning if the quantity of a movement is implausible.
 pub(super) fn implausible(data: &Data, movement: &MovementRequest) -> Option<String> {
     let MovementRequest { kind, sku, location, quantity, count, .. } = movement;
     // A repetition would be compared with its own result.

@@ -47,7 +47,8 @@ fn missing(found: &[Difference]) -> impl Iterator<Item = Wait> {
     })
 }
 
-/// The entries of some waits, oldest first. A release frees all up to a time, so none is left out.
+/// The entries for some waits, oldest first. A release frees all units up to its time, so each entry's releasable units
+/// include the older ones.
 fn entries(sku: &str, channel: &str, mut waits: Vec<Wait>) -> Vec<OffSaleUnits> {
     waits.sort_by_key(|wait| wait.since);
     let describe = |wait: &Wait| {

@@ -54,7 +54,7 @@ pub(crate) async fn list(
     admin.read_state(read).await.map(Json)
 }
 
-/// The numbers of a SKU that runs out. They need no unpacking, so they are computed for all SKUs.
+/// The stock and demand of a SKU that runs out. These numbers need no unpacking, so they are computed for all SKUs.
 pub(crate) struct Need<'a> {
     sku: &'a Id,
     stock: &'a Stock,
@@ -74,7 +74,7 @@ impl<'a> Need<'a> {
     }
 }
 
-/// The terms of one request.
+/// The parameters of one reorder forecast: the days of demand to cover, and today's date in the request's time zone.
 pub(crate) struct Forecast {
     admin: AdminApi,
     days: u32,

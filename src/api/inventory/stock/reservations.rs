@@ -95,7 +95,7 @@ async fn commit(
     }
 }
 
-/// Asks the cluster for units that this node's quotas lack. If no leader can be reached, the quotas are all there is.
+/// Asks the cluster for units that this node's quotas lack. Rejects the reservation if no leader can be reached.
 async fn beyond(
     admin: &AdminApi,
     headers: &HeaderMap,

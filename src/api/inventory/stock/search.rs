@@ -16,7 +16,8 @@ use schema::stock::{SkuFilters, StockCondition, StockDetails};
 /// Stock that lasts fewer days is low, in thousandths.
 const LOW_DAYS: i64 = 14_000;
 
-/// May be asked of every SKU. So only `OffSale` unpacks listings, and no page that refreshes itself uses it.
+/// Returns true if a SKU meets a condition. This may run for every SKU, so only `OffSale` unpacks listings, and no page
+/// that refreshes itself uses that filter.
 #[must_use]
 pub fn holds(condition: StockCondition, data: &Data, sku: &str) -> bool {
     let Some(stock) = data.stock.get(sku) else { return false };
@@ -116,7 +117,8 @@ fn by_text(
         |a: &(String, Id), b: &(String, Id)| if search.is_descending { b.cmp(a) } else { a.cmp(b) };
     let after = search.after.as_ref().map(|after| key(data.current_sku(&after.sku)));
     let page = RefCell::new(Vec::new());
-    // While nothing is taken, the state offers each match. Only the best of a page are kept.
+    // The callback accepts nothing, so the search passes it every match. Only the first page in sort order is kept
+    // here.
     let each = SkuSearch { after: None, limit: 1, ..search.clone() };
     let _ = data.search(&each, |sku| {
         let (own, mut page) = (key(sku), page.borrow_mut());

@@ -36,7 +36,7 @@ pub(crate) async fn get(
             limit: 1,
             ..SkuSearch::default()
         };
-        // While nothing is taken, the state offers each match, and sorts none.
+        // The callback accepts nothing, so the search passes it every match and sorts none.
         let _ = data.search(&each, |sku| {
             if only.is_none_or(|only| search::holds(only, data, sku))
                 && takes(&filters, data, sku)

@@ -311,7 +311,7 @@ async fn follow(args: &ConnectArgs) -> Result<ApiResponse<ConnectionDetails>, Co
             bar.suspend(|| print_error(&words(step)));
         }
         for (index, note) in details.notes.iter().enumerate() {
-            // A count is progress, and a wait for the rate is usual.
+            // Progress counts and waits for the rate limit are normal, so they are not printed as notes.
             let code = details.conditions.get(index).and_then(|item| item.code.known());
             let is_default = matches!(
                 code,

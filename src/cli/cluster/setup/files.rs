@@ -20,7 +20,7 @@ const CA: &str = "ca.pem";
 const CA_KEY: &str = "ca.key";
 /// The variables for commands, as a shell reads them.
 pub(super) const CLIENT: &str = "client.env";
-/// Room that is tried for all files, and for a node's first start.
+/// Bytes that are written as a test, to check that the disk has room for all files and for the node's first start.
 const ROOM_BYTES: usize = 64 << 10;
 
 /// The path of a file in the config's directory.

@@ -64,7 +64,7 @@ pub(super) const ROUTES: &[Route] = routes![
 ];
 
 const FAILURES: usize = 50;
-/// The choices of a location that a form has at least, if there are as many.
+/// The fewest location selectors that a form shows, unless there are fewer locations.
 const CHOICES: usize = 4;
 
 fn kind_name(kind: &str) -> &str {

@@ -11,7 +11,6 @@ use schema::conditions::{Code, Severity};
 /// Conditions of one code that a shop's page has.
 const CONDITIONS_MAX: usize = 3;
 
-/// A shop with its status.
 pub(crate) struct ShopStatus {
     pub(crate) shop: ChannelDetails,
     /// The class of its pill.

@@ -28,7 +28,6 @@ pub(super) const ROUTES: &[Route] = routes![
     action "orders/return" => take_return,
 ];
 
-/// Orders on one page.
 const PAGE_ORDERS: usize = 50;
 /// Lines of an order that are shown. It may have a thousand.
 const LINES_MAX: usize = 200;

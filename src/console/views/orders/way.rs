@@ -18,7 +18,7 @@ pub(super) struct Step {
     pub(super) title: String,
     pub(super) time: Option<String>,
     pub(super) detail: String,
-    /// The page on which a person can help it on.
+    /// The shop's page on which a person can unblock this step.
     pub(super) shop_page: Option<String>,
 }
 

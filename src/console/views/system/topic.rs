@@ -14,7 +14,6 @@ use schema::queue::{
     DeadLetterOrder, KeptMessage, MessageFilters, Redrive, TopicDetails,
 };
 
-/// Messages on one page.
 const PAGE_MESSAGES: usize = 20;
 /// Characters that are shown of each body, and of the one that a person has asked for.
 const BODY_CHARS: usize = 1_000;

@@ -32,7 +32,6 @@ pub struct Audits {
     pub requested_at: Millis,
 }
 
-/// Findings by their subjects.
 pub type Findings = BTreeMap<FindingSubject, Finding>;
 
 /// The audits of one channel, or of the ledger.
@@ -78,10 +77,8 @@ pub enum AuditStep {
     Repair,
 }
 
-/// The progress of a running audit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditProgress {
-    /// The current step.
     pub step: AuditStep,
     /// The orders or listings that the step has handled.
     pub done: u64,
@@ -89,16 +86,13 @@ pub struct AuditProgress {
     pub total: u64,
 }
 
-/// The result of an audit.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditReport {
     /// The newest [request](Audit::request) before it began.
     pub request: u64,
-    /// When it began.
     pub began: Millis,
-    /// When it ended.
     pub ended: Millis,
-    /// The time after `began` in which a tenth of the channel's rate limit pays for its calls.
+    /// The time, counted from `began`, that its API calls would take at a tenth of the channel's rate limit.
     pub cost_ms: Millis,
     /// Audits have compared the orders that changed before this time.
     pub orders_until: Option<Millis>,
@@ -117,7 +111,7 @@ pub enum AuditGap {
     Orders(String),
     /// The list of listings, or some of its rows, cannot be read.
     List(String),
-    /// The list leaves out so many listings that the channel still sells.
+    /// The list omits this number of listings that the channel still sells.
     ListEndsEarly(u64),
     /// The list has older quantities than the listings themselves.
     ListOutdated,
@@ -125,7 +119,7 @@ pub enum AuditGap {
     Quantities(String),
     /// The audits' part of the daily rate limit is used up.
     RateLimit,
-    /// So many findings had no room.
+    /// The number of findings that exceeded the limit.
     TooManyFindings(u64),
 }
 

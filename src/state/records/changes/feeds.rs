@@ -42,7 +42,6 @@ impl FeedSource {
     }
 }
 
-/// The settings of a feed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub struct FeedSettings {
@@ -106,7 +105,6 @@ impl StockFeed {
 pub struct FeedAttempts {
     /// Hash of the uploaded file; `None` for the file at the feed's URL.
     pub upload: Option<Key>,
-    /// Their number.
     pub count: u32,
     /// When the last one began.
     pub began: Millis,
@@ -125,7 +123,6 @@ pub struct HeldLevels {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HeldFile(#[serde(with = "crate::collections::bytes")] pub Vec<u8>);
 
-/// An event of a feed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FeedEvent {
     /// A person sets it up or changes it.
@@ -137,13 +134,7 @@ pub enum FeedEvent {
     /// A file was booked, except for these wrong rows. It takes the place of a held one.
     Booked(Option<String>),
     /// A file waits for a person.
-    Held {
-        digest: Key,
-        /// Its description.
-        held: HeldLevels,
-        /// Its content.
-        file: HeldFile,
-    },
+    Held { digest: Key, held: HeldLevels, file: HeldFile },
     /// A person drops the held file.
     Rejected,
     /// A file could not be fetched or read, for this reason.

@@ -18,11 +18,9 @@ pub struct SkuListings {
     /// The SKU, which may be new.
     pub sku: String,
     pub channel: String,
-    /// The listings.
     pub specs: Vec<ListingSpec>,
 }
 
-/// One listing of a SKU.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SkuListing {
     pub sku: String,

@@ -105,7 +105,6 @@ pub enum ChangeRows {
     Quantities {
         /// The number of the piece, from 0.
         chunk: u32,
-        /// The quantities.
         rows: Vec<PreviousQuantity>,
     },
     /// The end of the shadow mode of the channel that the change is named after.
@@ -115,7 +114,6 @@ pub enum ChangeRows {
     },
 }
 
-/// The kinds of change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ChangeKind {
     /// Counted levels.
@@ -149,7 +147,6 @@ pub struct ChangeHeader {
     pub name: String,
     /// Hash of its content, or of the key of an action.
     pub digest: Key,
-    /// The number of its rows.
     pub rows: u64,
     /// The feed that sent it.
     pub feed: Option<String>,
@@ -205,20 +202,18 @@ pub struct Change {
 pub struct Undo {
     /// The token that asked for it.
     pub by: Option<String>,
-    /// When.
     pub at: Millis,
     /// The log index of that request.
     pub index: u64,
     /// The rows that cannot be undone.
     pub stays: RetainedRows,
-    /// Those that can, once the later change that has overruled them is undone.
+    /// The rows that can be undone once the later change that has overruled them is undone.
     pub waits: RetainedRows,
 }
 
 /// Rows that an undo has left as they are.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RetainedRows {
-    /// Their number.
     pub rows: u64,
     /// The first ones, each with its reason.
     pub reasons: Vec<String>,
@@ -392,8 +387,8 @@ impl Changes {
 }
 
 impl Changes {
-    /// The change that one with this header would repeat. It has the same content and is not undone. Levels repeat it only
-    /// if no other file of stock and no undo has followed it; those of a feed, if no other file of the feed has.
+    /// The earlier change that this header would repeat: it has the same content, and is not undone. A file of levels
+    /// is a repeat only if no other stock file and no undo came in between. For a feed, only its own files count.
     #[must_use]
     pub fn last_like(&self, header: &ChangeHeader) -> Option<(u64, &Change)> {
         let is_same = |change: &Change| change.header.digest == header.digest;

@@ -54,7 +54,6 @@ impl StocktakeCount {
     }
 }
 
-/// The stages of a stocktake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StocktakeStage {
     /// It takes counts. The undo of its change opens it again.
@@ -158,7 +157,7 @@ impl Changes {
 
     pub(super) fn visit_stocktakes(&self, visitor: &mut impl Visitor) {
         for (id, stocktake) in &*self.stocktakes {
-            // Each write raises the greater of the two.
+            // Each write raises the greater of `revision` and `change`, so that value serves as a write counter.
             let written = stocktake.revision.max(stocktake.change.unwrap_or(0));
             visitor.bucket("stocktakes", u128::from(*id), written, stocktake);
         }

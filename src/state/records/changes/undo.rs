@@ -130,7 +130,8 @@ impl UndoRow {
         row
     }
 
-    /// The row for an earlier change, whose SKU has its name of this log index.
+    /// Records the log index at which the row is added to an earlier change. The row's SKU has the name that it had at
+    /// that index.
     #[must_use]
     pub const fn added_at(mut self, index: u64) -> Self {
         if let Self::Moved(moved) = &mut self {
@@ -148,7 +149,7 @@ impl UndoRow {
         self
     }
 
-    /// An adjustment that a count has, although it was never booked.
+    /// The row for an adjustment that a count includes, although it was never recorded as a movement.
     pub fn adjusted(sku: &str, location: &str, quantity: impl Into<Amount>, at: Millis) -> Self {
         Self::Moved(Moved {
             kind: MovementKind::Adjustment,
@@ -269,7 +270,7 @@ pub struct CountedLevel {
     pub at: Option<Millis>,
 }
 
-/// The first time at which a count has a movement. Many channels give whole seconds only, so a movement within the
+/// The earliest count time that includes a movement. Many channels give whole seconds only, so a movement within the
 /// second of a count is taken to be later.
 #[must_use]
 pub fn later_than(occurred: Option<Millis>, recorded: Millis) -> Millis {

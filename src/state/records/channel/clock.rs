@@ -23,7 +23,8 @@ impl ClockLead {
     pub fn after(self, at: Millis, received: Millis) -> Option<Self> {
         let sent = received.saturating_sub(TRAVEL_MIN_MS);
         let early = at.checked_sub(sent).filter(|by| (1..=CLOCKS_APART_MS).contains(by))?;
-        // Not even the quickest event may have been that quick. A clock that is far ahead gets a larger margin.
+        // Adds a margin, because even the fastest event may have taken longer than `TRAVEL_MIN_MS`. A clock that is far
+        // ahead gets a larger one.
         let lead = early + early.clamp(TRAVEL_MIN_MS, 2 * TRAVEL_MIN_MS);
         (lead > self.lead || received >= self.until)
             .then_some(Self { lead, until: received.saturating_add(HOUR_MS) })

@@ -67,7 +67,6 @@ pub struct Connection {
     pub is_secret_given: bool,
     /// Log index at which the settings were set.
     pub version: u64,
-    /// Its current stage.
     pub stage: Stage,
     /// When it reached its last stage; 0 if that is unknown. No audit was due before.
     #[serde(with = "formats::since_4")]
@@ -105,7 +104,6 @@ pub enum Stage {
 /// Settings that are not a connection yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Draft {
-    /// The kind of channel.
     pub kind: String,
     /// Its keys.
     pub settings: SealedSettings,
@@ -120,7 +118,7 @@ pub struct Draft {
 pub struct ChannelWatch {
     /// The last check of the subscriptions whose result was news.
     pub subscriptions: Option<SubscriptionCheck>,
-    /// When subscriptions were last made anew. A poll fills the gap.
+    /// When subscriptions were last recreated. A poll fills the gap.
     pub repaired: Millis,
     /// The end of a credential that was announced.
     pub announced: Option<Millis>,
@@ -139,7 +137,7 @@ pub struct SubscriptionCheck {
     pub version: u64,
     /// The number of those that work.
     pub working: u32,
-    /// Why others do not, with the cure.
+    /// Why the other subscriptions do not work, and the fix.
     pub trouble: Option<String>,
 }
 
@@ -165,7 +163,6 @@ pub struct NewConnection {
     pub is_moved: bool,
 }
 
-/// An event of a channel's connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ConnectionEvent {
     /// Connects it, or replaces its settings.
@@ -178,14 +175,12 @@ pub enum ConnectionEvent {
     Opened,
     /// Its subscriptions were checked.
     Subscribed {
-        /// The result.
         check: SubscriptionCheck,
         /// The topics that were made or switched on.
         made: Vec<String>,
     },
     /// A credential ends soon.
     Ends {
-        /// When.
         at: Millis,
         /// The words for a person.
         reason: String,
@@ -212,7 +207,7 @@ pub struct PlaceInFile {
 }
 
 impl Connections {
-    /// The stage of a channel. One of a config file has none left.
+    /// The stage of a channel's connection. A channel of a config file is always `Done`.
     #[must_use]
     pub fn stage(&self, channel: &str) -> Stage {
         self.by_channel.get(channel).map_or(Stage::Done, |connection| connection.stage)

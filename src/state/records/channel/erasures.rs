@@ -37,7 +37,6 @@ pub struct Erasures {
 }
 
 impl Erasures {
-    /// Returns true if no request is kept.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.by_subject.entries().is_empty()

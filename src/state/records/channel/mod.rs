@@ -85,7 +85,6 @@ impl Owner {
 /// A pause of the pushes to a channel.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Paused {
-    /// When it began.
     pub since: Millis,
     /// When pushes are tried again; `None` if a person must resume them.
     pub until: Option<Millis>,
@@ -214,7 +213,6 @@ pub struct Reading {
 /// A channel that is being removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leaving {
-    /// When the removal began.
     pub since: Millis,
     /// True if it is removed at once, whatever its listings show.
     pub is_abandoned: bool,
@@ -272,7 +270,7 @@ impl Channel {
         !self.definition.shows_on_hand() && self.leaving.is_none_or(|leaving| !leaving.is_abandoned)
     }
 
-    /// The location of a listing's place, or else of the channel. A [sum](Self::sources_of) goes before it.
+    /// The location of a listing's place, or else of the channel. A [sum](Self::sources_of) takes precedence over it.
     #[must_use]
     pub fn location_of(&self, listing: &Listing) -> &str {
         let place = listing.spec.settings.get("location_id");
@@ -397,7 +395,6 @@ impl Channel {
 /// The time for which a channel sells nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Closure {
-    /// When it began.
     pub since: Millis,
     /// When the channel opens by itself; `None` if a person must open it.
     pub until: Option<Millis>,

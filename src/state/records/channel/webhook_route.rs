@@ -112,7 +112,6 @@ impl ChannelWatch {
             && self.subscriptions.as_ref().is_none_or(|check| check.working == 0)
     }
 
-    /// Applies a change of its route.
     pub fn route_event(&mut self, event: RouteEvent) -> Reply {
         match event {
             RouteEvent::Addresses { node, urls, members } => {

@@ -80,11 +80,7 @@ pub enum Command {
         locations: Vec<String>,
     },
     /// Adds or changes a channel.
-    PutChannel {
-        name: String,
-        /// Its new definition.
-        definition: Definition,
-    },
+    PutChannel { name: String, definition: Definition },
     /// Replaces the policies.
     PutPolicies {
         /// The new policies. The first match wins.
@@ -297,7 +293,6 @@ pub type Letter = ((u64, u32), Option<Vec<Fact>>);
 /// A request through the API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ApiRequest {
-    /// Movements.
     Movements(Movements),
     /// Reserves units.
     Hold(UnitsToHold),
@@ -360,7 +355,6 @@ pub struct UnitsToHold {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoldLine {
     pub sku: String,
-    /// Units.
     pub quantity: i64,
     /// The location; `None` finds one that has enough.
     pub location: Option<String>,
@@ -481,7 +475,7 @@ pub enum Settled {
     },
     /// So many of the units that the listing shows are set aside at the channel, which does not sell them.
     SetAside(i64),
-    /// The reading beside this outcome lags, so it does not tell what became of open units or of a push.
+    /// The reading beside this outcome lags, so it does not show the fate of open units or of a push.
     Lagged,
     /// The channel reserves so many units for unshipped orders. The listing does not show them.
     Unshipped(i64),

@@ -107,11 +107,7 @@ pub enum RequestRejection {
     /// The reservation has ended.
     Ended(ReservationStatus),
     /// More units would be sold than are held.
-    MoreThanHeld {
-        sku: String,
-        /// The held units.
-        held: i64,
-    },
+    MoreThanHeld { sku: String, held: i64 },
     /// A request about people is refused.
     People(crate::people::PeopleRejection),
 }
@@ -122,7 +118,6 @@ pub struct Lacking {
     pub sku: String,
     /// The location with the most units, among those that were tried.
     pub location: Option<String>,
-    /// Requested units.
     pub requested: i64,
     /// Units that could be granted there, besides the other lines of the request.
     pub available: i64,
@@ -229,7 +224,6 @@ impl StoredContent {
         }
     }
 
-    /// Returns true if it is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0

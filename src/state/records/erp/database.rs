@@ -15,7 +15,6 @@ use crate::Millis;
 use crate::erp::ErpChannel;
 use crate::order::Order;
 
-/// The state of an ERP's database.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErpDatabase {
     /// The records by which a restore is noticed.
@@ -49,7 +48,8 @@ impl ErpChannel {
 }
 
 impl Order {
-    /// Returns true if an ERP's image has nothing but what the order has: the same goods, locations and shipments.
+    /// Returns true if an ERP's image matches the stored order: it is no newer, and has the same goods, locations and
+    /// shipments.
     #[must_use]
     pub fn agrees_with(&self, version: u64, lines: &[LineImage], traits: &OrderTraits) -> bool {
         let Some(erp) = &traits.erp else { return false };

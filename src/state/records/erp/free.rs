@@ -44,7 +44,7 @@ impl ErpLevel {
 }
 
 impl Level {
-    /// The part of its reserved units that an ERP does not call free.
+    /// The part of its reserved units that an ERP does not report as free.
     #[must_use]
     pub fn blocked(&self) -> Amount {
         self.erp.as_ref().map_or(Amount::ZERO, |erp| erp.blocked)

@@ -27,7 +27,7 @@ pub struct Followed {
     pub ended_through: Millis,
     /// The pending amount from before the level followed whose orders are unknown. A sale claims its part when the ERP gets it.
     pub unclaimed: Amount,
-    /// The time under which the level has that amount.
+    /// The timestamp under which the level stores that amount.
     pub unclaimed_at: Millis,
     /// True while the ERP has no product for the level. It is not the level's master meanwhile.
     pub is_unreported: bool,
@@ -42,7 +42,7 @@ pub struct PendingShipment {
     pub location: String,
     /// The shipped amount, above 0.
     pub amount: Amount,
-    /// The time under which the level has it.
+    /// The timestamp under which the level stores the shipment.
     pub at: Millis,
 }
 

@@ -200,7 +200,7 @@ pub struct SkuAt {
 /// The place of a movement among the counts of its level.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Occurrence {
-    /// The first time at which a count includes it.
+    /// The earliest count time that includes the movement.
     pub at: Millis,
     /// The log index of its booking.
     pub index: u64,
@@ -248,7 +248,6 @@ pub struct Comparison {
 /// Units that came or left (below zero) without a report of the ERP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OtherMovement {
-    /// When.
     pub at: Millis,
     pub units: Amount,
 }
@@ -325,7 +324,6 @@ pub enum MovementRejection {
 }
 
 impl MovementRejection {
-    /// The reason in words.
     #[must_use]
     pub const fn reason(self) -> &'static str {
         match self {

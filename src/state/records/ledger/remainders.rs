@@ -31,13 +31,11 @@ impl Level {
         self.remainders.unwrap_or_default()
     }
 
-    /// The amount on hand.
     #[must_use]
     pub fn exact_on_hand(&self) -> Amount {
         self.remainders().on_hand + self.on_hand
     }
 
-    /// The committed amount.
     #[must_use]
     pub fn exact_committed(&self) -> Amount {
         self.remainders().committed + self.committed
@@ -49,7 +47,6 @@ impl Level {
         self.remainders().reserved + self.reserved - self.remainders().padding()
     }
 
-    /// The available amount.
     #[must_use]
     pub fn exact_available(&self) -> Amount {
         self.remainders().free().remainder() + self.available()

@@ -63,7 +63,6 @@ impl Table {
     }
 }
 
-/// The kinds of requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestKind {
     /// About stock, reservations or the cluster.

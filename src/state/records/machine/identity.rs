@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Millis, NodeId};
 
-/// The identity of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterIdentity {
     /// A random id; `None` until a leader has chosen one.

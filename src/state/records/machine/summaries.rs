@@ -21,7 +21,7 @@ use crate::limits::ORDER_KEEP_MS;
 use crate::order::{LineBefore, Order, OrderId, OrderLine};
 use crate::{Key, Millis, limits};
 
-/// A large bucket is searched for expired summaries with one of so many new ones.
+/// A large bucket is swept for expired summaries once in this many insertions.
 const SWEPT_EVERY: u8 = 32;
 
 /// A time in the upper 48 bits, and a number in the lower 16. It is kept for [`ORDER_KEEP_MS`] after that time.

@@ -15,19 +15,16 @@ pub enum WhenFull {
     Refuses,
 }
 
-/// The use of one table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TableUse {
     /// The table's name in metrics.
     pub name: &'static str,
-    /// Its behaviour at the limit.
     pub when_full: WhenFull,
     /// The effect of that, as a sentence.
     pub effect: &'static str,
-    /// The entries that it has.
     pub entries: usize,
     pub entries_max: usize,
-    /// The entries that it has forgotten early since the cluster was founded.
+    /// The entries that it has evicted early since the cluster was bootstrapped.
     pub forgotten: u64,
 }
 
@@ -62,7 +59,7 @@ impl TableUse {
         Self { name, when_full: WhenFull::Refuses, effect, entries, entries_max, forgotten: 0 }
     }
 
-    /// Returns true from nine tenths of the limit on. A table that summarises may be full, but not a tenth above that.
+    /// Returns true at 90 % of the limit. A table that summarises is normally full, so for it the threshold is 110 %.
     #[must_use]
     pub fn is_nearly_full(&self) -> bool {
         let tenths = if self.when_full == WhenFull::Summarises { 11 } else { 9 };

@@ -51,7 +51,6 @@ pub struct OpenInvitation {
 /// An unfinished rotation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rotation {
-    /// When it began.
     pub began: Millis,
     /// False if the CA stays.
     pub replaces_ca: bool,
@@ -59,7 +58,6 @@ pub struct Rotation {
     pub shuts_out: BTreeSet<NodeId>,
     /// The new keys; `None` until a leader has made them.
     pub keys: Option<KeyIds>,
-    /// The current step.
     pub step: RotationStep,
     /// The outcome of that step on each member that has tried it.
     pub outcomes: BTreeMap<NodeId, Result<(), String>>,

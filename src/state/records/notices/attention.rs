@@ -172,7 +172,6 @@ pub enum AttentionEvent {
     CutOff(BTreeSet<String>),
 }
 
-/// An event of a [`Recipient`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RecipientEvent {
     /// It took a message with these items.

@@ -62,10 +62,10 @@ pub enum NoticeEvent {
         /// True if the listing is linked to the other SKU now.
         is_moved: bool,
     },
-    /// A channel's subscriptions were made anew or cannot be made, or a credential ends. The notice has no SKU.
+    /// A channel's subscriptions were recreated or cannot be created, or a credential expires. The notice has no SKU.
     Connection {
         channel: String,
-        /// The cause and the cure.
+        /// The cause and the fix.
         reason: String,
     },
     /// The ledger cannot tell whether a count includes a late movement, so the SKU needs a new count.

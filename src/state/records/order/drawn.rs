@@ -169,7 +169,8 @@ impl LinePlaces {
         all
     }
 
-    /// Lets a site have up to so many sold units, at the locations of those that it [handed over](Self::handed_over).
+    /// Assigns up to `sold` units to a site, at the locations of the units that the line
+    /// [handed over](Self::handed_over).
     pub fn take_back(&mut self, site: &str, sold: i64) {
         for (location, previous) in self.handed_over.clone() {
             let here = self

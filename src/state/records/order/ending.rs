@@ -82,7 +82,7 @@ impl OrderLine {
     }
 }
 
-/// What became of the open units of an order that a person closes.
+/// The outcome for the open units of an order that a person closes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CloseAs {
     /// They leave the stock on hand now.
@@ -125,8 +125,8 @@ pub struct Closing {
 }
 
 impl Closing {
-    /// The movements of a line with this decision. What the channel reports later replaces the decision, so that no
-    /// unit leaves twice.
+    /// The movements of a line with this decision. The channel's later reports replace the decision, so that no unit
+    /// leaves twice.
     pub(crate) fn apply(self, mut units: RecordedUnitsByKind) -> RecordedUnitsByKind {
         let open = (self.ordered.min(units.sold) - units.cancelled - units.fulfilled).max(0);
         match self.outcome {

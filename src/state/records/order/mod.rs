@@ -69,7 +69,6 @@ pub struct OrderId {
 }
 
 impl OrderId {
-    /// Joins the name of a channel and one of its ids.
     pub fn new(channel: impl Into<Id>, id: impl Into<Id>) -> Self {
         Self { channel: channel.into(), id: id.into() }
     }

@@ -24,7 +24,7 @@ pub struct SkuStatus {
     pub is_discontinued: bool,
 }
 
-/// What a person says about a SKU. `None` leaves a value as it is.
+/// A person's edit of a SKU. `None` leaves a value as it is.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SkuEdit {
     /// Its texts. An empty one is removed, and a channel may set it again.

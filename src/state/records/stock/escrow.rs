@@ -16,10 +16,9 @@ use crate::collections::buckets::Buckets;
 use crate::limits::{DEMAND_HALF_LIFE_MS, QUANTITY_MAX};
 use crate::{Id, Millis, NodeId};
 
-/// Parts of a unit in which demand is counted, so that halving it does not lose it at once.
+/// Demand is counted in these fractions of a unit, so that halving does not round it to 0 at once.
 pub const DEMAND_PARTS: u64 = 16;
 
-/// The status of a holder.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HolderStatus {
     /// Log index of its first event.
@@ -100,7 +99,6 @@ pub struct Shares {
     pub quotas: BTreeMap<Id, BTreeMap<Holder, Quota>>,
 }
 
-/// All quotas.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Quotas {
     /// By SKU.

@@ -25,7 +25,6 @@ pub fn amount_in(sold: Option<&str>, parts: &Parts, sku: &str) -> Amount {
     parts.iter().find(|(part, _)| part == sku).map_or_else(own, |(_, each)| *each)
 }
 
-/// All kits.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Kits {
     /// The direct components of each kit.
@@ -44,7 +43,7 @@ pub struct Kits {
     flattened: Buckets<String, FlatKit>,
 }
 
-/// A kit with all kits within it taken apart.
+/// A kit with all nested kits expanded into their components.
 #[derive(Clone, Debug, PartialEq)]
 struct FlatKit {
     /// Units by SKU, sorted by SKU.
@@ -171,7 +170,7 @@ impl Kits {
         let done = self.add_up_all(&changed).and_then(|()| self.check_kits_of_parts(kit));
         if done.is_err() {
             self.replace(kit, before);
-            // It was possible before.
+            // The previous components were valid, so this cannot fail.
             let _ = self.add_up_all(&changed);
         }
         done

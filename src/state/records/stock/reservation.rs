@@ -36,7 +36,6 @@ pub struct Reservation {
     pub escrow: Option<Escrowed>,
 }
 
-/// The status of a reservation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ReservationStatus {
     /// Units are held.

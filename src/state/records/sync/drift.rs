@@ -178,7 +178,6 @@ pub struct ShopDecision {
 pub struct Answered {
     /// The id of the change.
     pub change: u64,
-    /// The question's edit.
     pub edit: Edit,
     /// The units by which accepting it has changed the stock.
     pub adjustment: i64,

@@ -95,7 +95,6 @@ impl Definition {
         self.per_day == 0 || self.per_day.saturating_sub(spent) > retained
     }
 
-    /// The capabilities of its kind.
     #[must_use]
     pub fn capabilities(&self) -> Capabilities {
         Capabilities::of(&self.kind)

@@ -132,19 +132,16 @@ impl<K: Ord + Hash + Clone, V: Clone> Default for Buckets<K, V> {
 }
 
 impl<K: Ord + Hash + Clone, V: Clone> Buckets<K, V> {
-    /// Entries in the map.
     #[must_use]
     pub const fn len(&self) -> usize {
         self.len
     }
 
-    /// Returns true if there are no entries.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// The value of a key.
     #[must_use]
     pub fn get<Q>(&self, key: &Q) -> Option<&V>
     where
@@ -209,7 +206,6 @@ impl<K: Ord + Hash + Clone, V: Clone> Buckets<K, V> {
         }
     }
 
-    /// Removes a value.
     pub fn remove<Q>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,

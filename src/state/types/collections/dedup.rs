@@ -68,7 +68,6 @@ impl<K: Ord + Hash + Clone, V: Clone> Expiring<K, V> {
         self.entries.get(key)
     }
 
-    /// The value of a key, to be changed.
     pub fn get_mut<Q>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -77,7 +76,6 @@ impl<K: Ord + Hash + Clone, V: Clone> Expiring<K, V> {
         self.entries.get_mut(key)
     }
 
-    /// All entries.
     #[must_use]
     pub const fn entries(&self) -> &Buckets<K, V> {
         &self.entries
@@ -107,8 +105,8 @@ impl<K: Ord + Hash + Clone, V: Clone> Expiring<K, V> {
 }
 
 impl<K: Ord + Hash + Clone + Serialize + DeserializeOwned, V: Clone> Expiring<K, V> {
-    /// Puts a value in until `expires`, dropping the oldest if there are more than `max`, and gives that
-    /// back.
+    /// Inserts a value that is kept until `expires`. If the map already has `max` entries, evicts and returns the
+    /// oldest.
     pub fn insert(&mut self, key: K, value: V, expires: Millis, max: usize) -> Option<(K, V)> {
         let dropped = if self.entries.len() >= max { self.evict() } else { None };
         self.keep_until(&key, expires);

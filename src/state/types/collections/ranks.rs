@@ -119,7 +119,6 @@ impl RankIndex {
         ranks.copied().skip_while(move |rank| Some(*rank) <= after)
     }
 
-    /// Adds a member to its set.
     pub fn insert(&mut self, member: Member) {
         let Some((_, chunk)) = self.0.range_mut(..=member).next_back() else {
             self.0.insert(Member::default(), Chunk::of(&[member]));

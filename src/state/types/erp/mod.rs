@@ -38,10 +38,9 @@ pub enum ErpFact {
     OnHand {
         /// When the poll began.
         began: Millis,
-        /// The quantities.
         rows: Vec<OnHand>,
     },
-    /// The config of the node that polls says whether orders become deliveries.
+    /// Whether orders become delivery orders, according to the config of the polling node.
     Delivers(bool),
     /// A node has worked on the delivery of an order.
     Delivered(DeliveryReport),
@@ -64,7 +63,6 @@ pub enum ErpFact {
     Database {
         /// The time of the last resync when the node began. The event is void after another resync.
         resynced: Millis,
-        /// The outcome.
         event: DatabaseEvent,
     },
 }

@@ -88,7 +88,6 @@ pub struct OrderMove {
     pub line: String,
     /// True if the units came back.
     pub is_return: bool,
-    /// Units.
     pub quantity: i64,
     /// The ledger's location.
     pub location: String,

@@ -64,7 +64,6 @@ pub struct OpenMove {
     pub id: String,
     /// The name of its document, such as a manufacturing order or a purchase order.
     pub reference: String,
-    /// Units.
     pub units: i64,
 }
 

@@ -24,7 +24,6 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(180);
 const RECORDED_KEYS: [&str; 4] =
     ["api.location_id", "api.marketplaces", "api.seller_id", "api.version"];
 
-/// The result of a step.
 pub(super) struct StepResult {
     outcome: TestOutcome,
     detail: String,
@@ -49,7 +48,6 @@ impl StepResult {
     }
 }
 
-/// A test that runs.
 pub(super) struct TestRun {
     pub(super) admin: AdminApi,
     pub(super) channel: ChannelConfig,

@@ -53,7 +53,7 @@ pub fn is_overdue(document: &Document, today: Option<Date>) -> bool {
     document.open > 0 && due.zip(today).is_some_and(|(due, today)| due < today)
 }
 
-/// The other references that expect goods which arrive under a reference that does not.
+/// The other references under which these SKUs are incoming. Empty if `reference` itself expects any of them.
 pub fn expecting<'a>(
     data: &Data,
     reference: &str,

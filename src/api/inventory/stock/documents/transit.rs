@@ -182,7 +182,6 @@ impl Transit {
     }
 }
 
-/// A rehearsed change.
 pub struct RehearsedChange<'a> {
     pub before: &'a Data,
     pub after: &'a Data,

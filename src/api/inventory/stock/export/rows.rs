@@ -10,7 +10,6 @@ use schema::export::ExportFormat;
 use schema::movements::MovementDetails;
 use sheets::name::guarded;
 
-/// A cell of a table.
 #[derive(Clone, Copy)]
 pub(super) enum Cell<'a> {
     /// A text that may come from a stranger.

@@ -226,7 +226,7 @@ impl CatalogueEntry {
         take(&mut catalogue_item.quantity, item.quantity.as_ref());
         take(&mut catalogue_item.tracking, item.tracking.as_ref());
         take(&mut catalogue_item.cost, item.cost.as_ref());
-        // False is not stored, so that it is no news for the entries of earlier releases.
+        // `false` is stored as `None`, so that a report does not alter the entries of earlier releases.
         catalogue_item.sells_at_zero =
             item.sells_at_zero.or(catalogue_item.sells_at_zero).filter(|sells| *sells);
         catalogue_item.is_draft =

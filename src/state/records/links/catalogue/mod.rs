@@ -31,7 +31,6 @@ pub struct Catalogues {
     pub awaited: BTreeMap<ItemId, AwaitedName>,
 }
 
-/// The state of one channel's catalogue.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChannelCatalogue {
     /// How far its listings link themselves.

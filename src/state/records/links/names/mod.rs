@@ -28,7 +28,6 @@ use crate::{Id, Millis, limits};
 pub struct NamedSku {
     /// The SKU. It is the first field, which the table searches in place.
     pub sku: Id,
-    /// The source of the SKU.
     pub source: NameSource,
 }
 
@@ -59,7 +58,6 @@ pub struct ItemId {
 }
 
 impl ItemId {
-    /// Joins the name of a channel and one of its ids.
     pub fn new(channel: impl Into<Id>, id: impl Into<Id>) -> Self {
         Self { channel: channel.into(), id: id.into() }
     }
@@ -72,7 +70,6 @@ pub enum Waiter {
     Order(Id),
     /// A movement, with the delivery that reported it and the dead letter that lists it.
     Movement {
-        /// The movement.
         moved: StockMove,
         /// The delivery's id.
         delivery: String,
@@ -251,11 +248,11 @@ impl Names {
         room
     }
 
-    /// Lets bookings be done by the next commands, for an id that has a name.
+    /// Queues waiters of an id that already has a SKU, so that the next commands record them.
     pub fn make_ready(&mut self, listed: &ItemId, waiters: impl Iterator<Item = Waiter>) {
         let before = self.waiters;
         for waiter in waiters {
-            // They leave within moments, so they need no room beside those that wait for a mapping.
+            // These waiters leave within moments, so `WAITING_MAX` is not checked for them.
             self.waiters += 1;
             self.waiting.entry(listed.clone()).push_back(waiter);
         }
@@ -264,8 +261,8 @@ impl Names {
         }
     }
 
-    /// Lets a line of an order wait only while it would move stock, so that closed lines leave their places to open
-    /// ones.
+    /// Keeps an order line among the waiters only while it would move stock, so that closed lines free their slots for
+    /// open ones.
     pub fn record(
         &mut self,
         OrderId { channel, id: order }: &OrderId,

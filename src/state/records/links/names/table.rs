@@ -84,13 +84,11 @@ impl Serialize for NameBucket {
 }
 
 impl NameTable {
-    /// The number of ids.
     #[must_use]
     pub const fn len(&self) -> usize {
         self.len
     }
 
-    /// Returns true if there are no ids.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.len == 0

@@ -21,7 +21,6 @@ pub struct TestPush {
     pub webhook_at: Option<Millis>,
 }
 
-/// A step of a test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TestStep {
     /// Begins the test.

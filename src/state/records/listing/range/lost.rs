@@ -59,7 +59,6 @@ impl Unanswered {
 pub struct LateQuantities {
     /// The lowest quantity. Never above `max`.
     pub min: i64,
-    /// The highest quantity.
     pub max: i64,
     /// Until when the channel may apply the pushes. The first reading after this time can still
     /// find one.

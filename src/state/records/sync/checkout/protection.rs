@@ -12,7 +12,6 @@ const STATUS_EVERY_MS: Millis = MINUTE_MS;
 /// A shop counts as silent after so long.
 const SILENT_AFTER_MS: Millis = 3 * STATUS_EVERY_MS;
 
-/// The protection of one channel's checkout.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckoutProtection {
     /// True from the shop's first request until it signs off.

@@ -125,19 +125,16 @@ impl<K, V> PackedMap<K, V> {
         self.raw().map(|entry| entry.text())
     }
 
-    /// Returns true if there is such a key.
     #[must_use]
     pub fn contains_key(&self, key: &(impl Borrow<str> + ?Sized)) -> bool {
         self.find(key.borrow()).is_some()
     }
 
-    /// Entries in the map.
     #[must_use]
     pub fn len(&self) -> usize {
         self.raw().count()
     }
 
-    /// Returns true if there are no entries.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.bytes.is_empty()
@@ -161,7 +158,6 @@ impl<K, V> PackedMap<K, V> {
 }
 
 impl<K: TextKey, V: Serialize + DeserializeOwned> PackedMap<K, V> {
-    /// The value of a key.
     #[must_use]
     pub fn get(&self, key: &(impl Borrow<str> + ?Sized)) -> Option<V> {
         self.head(key.borrow())

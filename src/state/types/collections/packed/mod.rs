@@ -30,7 +30,6 @@ pub struct Packed<T> {
 }
 
 impl<T: Serialize + DeserializeOwned> Packed<T> {
-    /// Packs a value.
     #[must_use]
     pub fn new(value: &T) -> Self {
         let mut bytes = Vec::with_capacity(256);
@@ -38,7 +37,6 @@ impl<T: Serialize + DeserializeOwned> Packed<T> {
         Self { bytes: ThinArc::from_header_and_slice((), &bytes), value: PhantomData }
     }
 
-    /// The value.
     #[must_use]
     pub fn get(&self) -> T {
         PackedRef::new(&self.bytes.slice).get()

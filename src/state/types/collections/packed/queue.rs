@@ -26,13 +26,11 @@ pub struct PackedQueue<T> {
 }
 
 impl<T> PackedQueue<T> {
-    /// The number of values.
     #[must_use]
     pub const fn len(&self) -> usize {
         self.len
     }
 
-    /// Returns true if there are no values.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.len == 0

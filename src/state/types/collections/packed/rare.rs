@@ -9,19 +9,16 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 pub struct Rare<T>(Option<Box<T>>);
 
 impl<T: Copy + Default + PartialEq> Rare<T> {
-    /// Stores a value.
     #[must_use]
     pub fn new(value: T) -> Self {
         Self((value != T::default()).then(|| Box::new(value)))
     }
 
-    /// The value.
     #[must_use]
     pub fn get(&self) -> T {
         self.0.as_deref().copied().unwrap_or_default()
     }
 
-    /// Changes the value.
     pub fn change(&mut self, change: impl FnOnce(&mut T)) {
         let mut value = self.get();
         change(&mut value);
