@@ -76,7 +76,8 @@ pub fn reparse(channel: &ChannelConfig, topic: &str, body: &[u8]) -> Option<Vec<
     }
     let facts = |parsed: Parsed| match parsed.understood {
         ParseResult::Facts(facts) => Some(facts),
-        // The config may name its type by now. Other kinds need their headers to tell.
+        // The config's `ignore` may now list this type. Other kinds need the original headers to know that a webhook
+        // can be ignored.
         ParseResult::Ignored(_) if channel.kind.has_key("ignore") => Some(Vec::new()),
         ParseResult::Ignored(_) | ParseResult::Dead(_) | ParseResult::Confirm(_) => None,
     };

@@ -41,14 +41,14 @@ pub(super) struct AmazonCatalogue {
 /// The listings in the reports of several marketplaces so far, by the hash of their SKU.
 #[derive(Default)]
 struct SeenListings {
-    /// The first marketplace in which the seller ships each.
+    /// The index of the first marketplace in which the seller ships each listing.
     own: BTreeMap<Key, usize>,
-    /// Those that Amazon fulfils so far. They wait for the last report.
+    /// The listings that are FBA in every report so far. They are returned after the last report.
     fulfilled: BTreeMap<Key, Product>,
 }
 
 impl SeenListings {
-    /// Returns a product if this marketplace decides on it.
+    /// Returns the product if this is the first marketplace in which the seller ships it.
     fn add(&mut self, product: Product, marketplace: usize) -> Option<Product> {
         let key = crate::key(product.items.first()?.spec.id.as_bytes());
         if !is_fulfilled(&product) {
@@ -96,7 +96,7 @@ impl AmazonOrders {
             (cursor, *seen()) = (Cursor::default(), Some(SeenListings::default()));
         }
         let Cursor { marketplace: index, step } = cursor;
-        // The index is behind the last marketplace if that one was skipped.
+        // The index is past the end of the list if the last marketplace was skipped.
         let marketplace = settings.marketplaces.get(index).map_or("", String::as_str);
         let ReportProgress { mut page, next } = if marketplace.is_empty() {
             ReportProgress::default()
@@ -153,7 +153,7 @@ impl AmazonOrders {
         let mut page = listings(&body).map_err(ApiError::Unreadable)?;
         let following = (index + 1 < settings.marketplaces.len()).then_some((index + 1, None));
         let next = page.next.take().map(|token| (index, Some(token))).or(following);
-        // Another marketplace may decide on the same SKUs, which only a look-up tells.
+        // Another marketplace's listing of the same SKU may take precedence, so these products need a lookup.
         let is_open = |product: &mut Product| {
             index > 0 || settings.marketplaces.len() > 1 && is_fulfilled(product)
         };
@@ -209,7 +209,7 @@ impl AmazonOrders {
                     _ => {
                         let mut product =
                             listing(&response.success()?).map_err(ApiError::Unreadable)?;
-                        // The mapping may still name another marketplace, in which Amazon fulfils it by now.
+                        // The mapping may still name another marketplace, in which the listing has become FBA.
                         if settings.marketplaces.len() > 1 {
                             product = in_marketplace(product, marketplace);
                         }
@@ -225,7 +225,6 @@ impl AmazonOrders {
     }
 }
 
-/// The reports of one marketplace.
 struct MarketplaceReports<'a> {
     orders: &'a AmazonOrders,
     marketplace: &'a str,

@@ -92,7 +92,7 @@ impl ManagedStock for AmazonOrders {
         if refused.len() < own.len() {
             return Ok(ManagedLevels { levels, failure: Some(failure) });
         }
-        // A role covers all marketplaces, so it is not missing if one of another place responds.
+        // A role covers all marketplaces. If a marketplace of another place responds, the role is not missing.
         for other in others {
             tokio::time::sleep(PAUSE).await;
             if self.stock_page(other, listing, None).await.is_ok() {

@@ -260,13 +260,11 @@ impl AmazonClient {
     }
 }
 
-/// The result of a feed.
 enum FeedResult {
     /// Nothing was done.
     Nothing,
     /// It is unknown what was done.
     Unknown,
-    /// The report.
     Reported(RowsReport),
 }
 

@@ -15,7 +15,6 @@ pub(crate) const PAGE: usize = 100;
 /// The statuses of orders with units to ship. Source: `fulfillmentStatuses` in Amazon's model `orders_2026-01-01.json`.
 const OPEN_STATUSES: &str = "PENDING_AVAILABILITY,PENDING,UNSHIPPED,PARTIALLY_SHIPPED";
 
-/// A seller's orders.
 pub struct AmazonOrders {
     pub(super) account: Account,
     /// Their ids, with commas between them.

@@ -59,7 +59,6 @@ const FULFILMENT_UNKNOWN: &str = "Amazon does not say who fulfils this listing, 
 const LOCATIONS: &str = ErrorCode::SupplySourceMissing.text();
 const NO_TYPE: &str = ErrorCode::ProductTypeMissing.text();
 
-/// A client for a seller's listings.
 pub struct AmazonClient {
     pub(super) account: Account,
     pub(super) base_url: String,
@@ -156,12 +155,11 @@ impl AmazonClient {
         Self { recent: RecentSettings::new(delay), ..self }
     }
 
-    /// The quantity that a reading stands for.
+    /// Corrects a reading that may lag behind a recent push.
     fn corrected(&self, address: &OfferAddress, shown: i64) -> i64 {
         self.recent.correct(address, ReadStock::plain(shown)).shown
     }
 
-    /// The marketplace of a listing.
     pub(super) fn marketplace<'a>(&'a self, address: &'a OfferAddress) -> &'a str {
         address.settings.get("marketplace").unwrap_or(&self.marketplace)
     }
@@ -181,7 +179,7 @@ impl AmazonClient {
         row: &QuantityRow,
         product_type: &str,
     ) -> Result<Option<RowOutcome>, PushError> {
-        // Other than `replace` it leaves lead times and restock dates as they are.
+        // Unlike `replace`, `merge` keeps lead times and restock dates.
         let patch = json!({ "op": "merge", "path": AVAILABILITY, "value": availability(row) });
         let body = json!({ "productType": product_type, "patches": [patch] });
         let call = ApiCall::patch(ITEMS)
@@ -208,7 +206,7 @@ impl AmazonClient {
         }
     }
 
-    /// The listing of each row that can be set. Rows that Amazon would never accept have their result.
+    /// Returns the listing of each row, or the row's outcome if Amazon would never accept it.
     pub(super) async fn look_up(
         &self,
         rows: &[QuantityRow],
@@ -336,7 +334,8 @@ impl QuantityApi for AmazonClient {
                 sleep(self.patch_gap()).await;
             }
             let result = match found {
-                // The listing shows the quantity already. No reading could tell when Amazon applies the same one over a sale.
+                // The listing already shows this quantity. A patch could later overwrite a sale, and no reading would
+                // reveal when it is applied.
                 Ok(_) if row != intended && row.quantity == row.from => {
                     Ok(Some(RowOutcome::Confirmed))
                 }
@@ -372,7 +371,7 @@ impl QuantityApi for AmazonClient {
             let shown = item.map(|item| item.shown(&address.location)).transpose()?;
             Ok(shown.map(|shown| self.corrected(address, shown)))
         });
-        // Which of several it is shows in a smaller reading.
+        // One listing that cannot be set fails the whole reading. A smaller reading then finds that listing.
         let shown: Result<_, _> = shown.collect();
         let value = shown.map_err(|reason: &str| PushError::Suspect(reason.into()))?;
         Ok(TimedResponse { value, wait: gap() })
@@ -446,8 +445,8 @@ fn evaluate(row: &QuantityRow, item: Option<&Item>) -> Result<SettableListing, R
     Ok(SettableListing { shown, product_type })
 }
 
-/// The new value of the attribute, to be merged with the old one: what it does not name stays. Beside the quantity of a
-/// supply source, one without a source would be sold too.
+/// The new value of the attribute. Amazon merges it with the old one, so omitted fields stay. A row with a supply
+/// source also sets the default quantity to 0, because Amazon would sell both.
 pub(super) fn availability(row: &QuantityRow) -> Value {
     let source = row.place.location.as_str();
     let code = if source.is_empty() { DEFAULT } else { source };

@@ -45,7 +45,6 @@ pub trait Erp: ErpPages + Send + Sync {
     /// The codes on a page of all products. This takes one call.
     async fn codes(&self, after: Option<u64>, size: usize) -> Result<ProductCodes, ApiError>;
 
-    /// All kits.
     async fn kits(&self) -> Result<Vec<Kit>, ApiError>;
 
     /// Returns true if its stock lacks sales of tills that the key may not read.
@@ -177,7 +176,7 @@ pub struct DeliveryPlan {
     pub products: BTreeMap<String, u64>,
 }
 
-/// The outcome of that work.
+/// The result of carrying out a `DeliveryPlan`.
 #[derive(Clone, Debug)]
 pub struct Delivered {
     /// The delivery as the ERP has it now.

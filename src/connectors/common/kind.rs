@@ -28,7 +28,6 @@ pub struct KindSpec {
     pub(crate) name: &'static str,
     /// The name that merchants see.
     pub label: &'static str,
-    /// The role of its channels.
     pub role: Role,
     /// Its keys and their checks.
     pub settings: SettingsSpec,
@@ -60,7 +59,6 @@ pub struct KindSpec {
     pub(crate) target: fn(&ChannelConfig) -> Option<Box<dyn QuantityApi>>,
 }
 
-/// The role of a kind's channels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     /// A shop or a marketplace with an API of its own.
@@ -74,7 +72,6 @@ pub enum Role {
     },
 }
 
-/// The way in which a kind's checkout can ask before it sells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CheckoutSupport {
     /// Its checkouts cannot be refused.
@@ -87,7 +84,7 @@ pub enum CheckoutSupport {
 
 /// The keys of a kind, and their checks. Each check returns its errors.
 pub struct SettingsSpec {
-    /// Its keys among those that only some kinds have.
+    /// The kind-specific keys that this kind accepts.
     pub(crate) keys: &'static [&'static str],
     /// The required keys of `api`, besides `base_url`.
     pub(crate) api_needed: &'static [&'static str],
@@ -101,7 +98,7 @@ pub struct SettingsSpec {
     pub needs_location_id: bool,
     /// Returns true if the credentials allow pushes.
     pub(crate) is_granted: fn(&ApiConfig) -> bool,
-    /// The value that tells apart the sellers who share an address. It may be a secret.
+    /// Identifies the seller, for services whose sellers share one address. The value may be a secret.
     pub seller: fn(&ApiConfig) -> Option<&str>,
     /// Checks which keys are set, before the secrets are read.
     pub(crate) check_keys: fn(&ChannelConfig) -> Vec<String>,
@@ -121,7 +118,6 @@ impl SettingsSpec {
     }
 }
 
-/// The webhooks of a kind.
 pub struct WebhookSpec {
     /// The use of the channel's secret.
     pub secret: WebhookSecret,
@@ -198,7 +194,6 @@ pub trait KeyIssuer: Send + Sync {
     async fn key(&self, id: &str) -> Result<Option<Key>, String>;
 }
 
-/// The polls of a kind.
 pub struct PollSpec {
     /// Its quick polls, unless `poll.quick` is set.
     pub quick: QuickPolling,
@@ -255,13 +250,11 @@ impl ChannelKind {
         self.0.name
     }
 
-    /// The names of all kinds.
     #[must_use]
     pub fn names() -> &'static [&'static str] {
         &NAMES
     }
 
-    /// The kind of this name.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         KINDS.iter().copied().find(|kind| kind.name == name)

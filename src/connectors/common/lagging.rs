@@ -1,13 +1,15 @@
-//! Corrects readings that lag behind a setting.
+//! Corrects stale readings after a push. A *setting* here is a quantity that was pushed.
 //!
-//! The readings of Walmart and Amazon may keep an old quantity for a minute or two. If such a reading were believed after a
-//! receipt, the new units would count as sold, and would come off every channel. The old quantity is not known exactly,
-//! because customers may have changed it right before the setting. So a reading is old if it is above the newest setting, or
-//! nearer to a lower quantity that this node replaced. From then on the offer lags: all its readings stand for the newest
-//! setting, until one has caught up. Any other reading is believed: it shows a sale, or an edit by hand.
+//! Walmart and Amazon may report an old quantity for a minute or two. If such a reading were trusted after a receipt,
+//! the new units would count as sold, and would be deducted from every channel. The old quantity is not known exactly,
+//! because customers may have changed it right before the setting. So a reading is stale if it is above the newest
+//! setting, or nearer to a lower quantity that this node replaced. From then on the offer *lags*: its readings are
+//! replaced by the newest setting, until one has caught up. Any other reading is trusted: it shows a sale, or a manual
+//! edit.
 //!
-//! That doubt can hide sales, so it ends after [`LAG`]. From then until the service's [deadline](Delay::deadline), a reading is old
-//! only if sales explain it badly: it lacks a lowering or a large raise, or it has never moved while the pusher watched it.
+//! Distrusting readings can hide sales, so this rule ends after [`LAG`]. From then until the service's
+//! [deadline](Delay::deadline), a reading is stale only if sales explain it badly: it lacks a decrease or a large
+//! increase, or it has never changed while the pusher watched it.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -36,7 +38,6 @@ pub struct Delay {
 }
 
 impl Delay {
-    /// The delay of a service with this deadline.
     #[must_use]
     pub fn within(deadline: Duration) -> Self {
         Self { lag: deadline.min(LAG), deadline }
@@ -49,7 +50,7 @@ impl ChannelConfig {
     pub fn delay(&self) -> Option<Delay> {
         let usual = Delay::within(self.kind.applied_within?);
         let set = self.api.as_ref().and_then(|api| api.applied_within).map(Millis::duration);
-        // A value of seconds only shortens waits. As a deadline, it would have each slow push sent again.
+        // A configured value below `LAG` only shortens waits. As the deadline, it would cause each slow push to be resent.
         Some(set.map_or(usual, |lag| Delay {
             lag,
             deadline: if lag < LAG { usual.deadline } else { lag },
@@ -83,7 +84,7 @@ impl ReadStock {
     }
 }
 
-/// The settings that readings may still lack. They expire, so the channel's rate bounds their number.
+/// Recently pushed quantities that readings may not show yet. They expire, so the channel's rate bounds their number.
 pub struct RecentSettings {
     delay: Delay,
     inner: Mutex<RecentSettingsInner>,
@@ -113,7 +114,7 @@ struct RecentSetting {
 /// The stock that a setting replaced.
 struct ReplacedStock {
     stock: ReadStock,
-    /// Until when it explains readings that sales could explain too.
+    /// Until this time, a reading of this stock counts as stale even if sales could explain it.
     doubted_until: Instant,
     /// Until when a reading may have it; `doubted_until <= deadline`.
     deadline: Instant,
@@ -132,7 +133,6 @@ impl ReplacedStock {
 }
 
 impl RecentSettings {
-    /// Creates an empty record for a service with this delay.
     #[must_use]
     pub fn new(delay: Delay) -> Self {
         let inner = RecentSettingsInner { offers: BTreeMap::new(), swept: Instant::now() };
@@ -152,13 +152,13 @@ impl RecentSettings {
         if before.reported != reported || setting.lags {
             let delay =
                 if self.delay.lag < LAG { Delay::within(self.delay.lag) } else { self.delay };
-            // No reading follows a confirmed raise, so a longer doubt would last while its units sell.
+            // A confirmed increase is not read back, so a longer doubt would hide the sales of its units.
             setting.replaced.push(ReplacedStock::new(before, 0, delay));
         }
     }
 
-    /// Records that a row counts as applied, although readings lag behind it.
-    /// A row that changes nothing says that no earlier one is awaited any more.
+    /// Records that a row counts as applied, although readings lag behind it. A row that changes nothing ends the wait
+    /// for earlier rows.
     pub fn presume(&self, row: &QuantityRow) {
         let mut inner = self.swept();
         let setting = inner.offers.entry(key(&row.place)).or_default();
@@ -171,7 +171,7 @@ impl RecentSettings {
         }
     }
 
-    /// The record, from which old settings are removed now and then.
+    /// Locks the settings, and removes the expired ones at most once per `LAG`.
     fn swept(&self) -> MutexGuard<'_, RecentSettingsInner> {
         let mut inner = self.inner.lock();
         if inner.swept.elapsed() >= LAG {
@@ -192,7 +192,7 @@ impl RecentSettings {
         }
     }
 
-    /// Returns true if the readings of an offer stand for its newest setting, and tell nothing.
+    /// Returns true if the readings of an offer are stale, and are replaced by its newest setting.
     #[must_use]
     pub fn lags(&self, address: &OfferAddress) -> bool {
         self.inner.lock().offers.get(&key(address)).is_some_and(|setting| setting.lags)
@@ -208,7 +208,7 @@ impl RecentSettings {
         })
     }
 
-    /// The stock that a reading stands for.
+    /// Returns the reading, or the stock after the newest setting if the reading is stale.
     pub fn correct(&self, address: &OfferAddress, read: ReadStock) -> ReadStock {
         let (mut inner, key) = (self.inner.lock(), key(address));
         let Some(setting) = inner.offers.get_mut(&key) else { return read };
@@ -218,7 +218,8 @@ impl RecentSettings {
         setting.has_moved |=
             setting.replaced.first().is_some_and(|old| old.stock.reported != read.reported);
         if is_doubted || setting.is_outstanding_in(read) {
-            // A reading below an accepted lowering shows that too, with sales. Whatever follows, the offer is no higher.
+            // A reading below an accepted decrease shows that the decrease was applied and units were sold. The offer
+            // is no higher than that, whatever follows.
             let is_shown = |low: &i64| {
                 is_doubted && read.reported < *low && !setting.had(|old| old.reported <= *low)
             };
@@ -257,7 +258,8 @@ impl RecentSetting {
         self.replaced.iter().any(|old| Instant::now() < old.doubted_until && is_meant(&old.stock))
     }
 
-    /// Returns true if a reading lacks a lowering, or if none has moved since a large raise or an accepted quantity.
+    /// Returns true if a reading does not show a decrease yet, or if no reading has changed since a large increase or
+    /// an accepted quantity.
     fn is_outstanding_in(&self, read: ReadStock) -> bool {
         let newest = self.accepted.unwrap_or(self.reported);
         let is_awaited =

@@ -85,7 +85,7 @@ pub trait QuantityApi: Send + Sync + 'static {
         None
     }
 
-    /// Returns true if the readings of a listing lag, and stand for its last setting.
+    /// Returns true if the readings of a listing are stale, and are replaced by the last pushed quantity.
     fn lags(&self, _place: &OfferAddress) -> bool {
         false
     }
@@ -129,7 +129,7 @@ pub const NOT_KNOWN: &str = types::errors::ErrorCode::ListingNotKnown.text();
 pub struct Calls {
     /// Most rows that are set at once.
     pub rows_max: usize,
-    /// All calls that this takes together: a channel that does not compare is read first.
+    /// The number of calls that one push takes. A channel without compare-and-set is read first.
     pub calls_a_set: usize,
     /// Most listings in one reading.
     pub reads_max: usize,
@@ -144,7 +144,6 @@ pub struct Calls {
 /// An answer, and how long the channel asks us to wait before the next call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TimedResponse<T> {
-    /// The answer.
     pub value: T,
     /// The wait before the next call, so that it is not throttled.
     pub wait: Duration,
@@ -197,7 +196,6 @@ impl QuantityRow {
     }
 }
 
-/// The result of one row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RowOutcome {
     /// The channel shows the quantity.
@@ -243,7 +241,7 @@ pub enum RowOutcome {
 }
 
 impl RowOutcome {
-    /// The result of the row `intended`, if this is the result of the row `sent` in its place.
+    /// Converts the outcome of the adapted row `sent` to the outcome of the original row `intended`.
     #[must_use]
     pub fn instead_of(self, intended: &QuantityRow, sent: &QuantityRow) -> Self {
         let QuantityRow { from: read, quantity, .. } = *sent;

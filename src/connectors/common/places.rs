@@ -14,7 +14,6 @@ const PLACES_MAX: usize = 10 * types::limits::PLACES_MAX;
 pub struct ListedPlace {
     /// The channel's own id of it.
     pub id: String,
-    /// The name of the place.
     pub name: String,
     /// Whether it is in use; `None` if the channel does not say.
     pub is_active: Option<bool>,
@@ -33,7 +32,6 @@ pub(crate) fn listed<T>(
     places.ok_or_else(|| ApiError::Unreadable("it is no list of places".into()))
 }
 
-/// One page of a list of places.
 pub(crate) struct PlacesPage {
     pub(crate) places: Vec<ListedPlace>,
     pub(crate) next: Option<String>,

@@ -70,11 +70,8 @@ pub const FEED_ROWS_MIN: usize = 20;
 /// How long to wait for the channel's work, and with which pauses.
 #[derive(Clone, Copy, Debug)]
 pub struct FeedTimeouts {
-    /// The first pause.
     pub first: Duration,
-    /// The longest pause.
     pub max: Duration,
-    /// The total time.
     pub total: Duration,
 }
 
@@ -84,7 +81,8 @@ const _: () = assert!(
 );
 
 impl FeedTimeouts {
-    /// The wait for a feed. A sale that it overwrites stays on sale until its end is noticed.
+    /// The timeouts for a feed. If the feed overwrites a sale, the sold units stay on sale until the feed's end is
+    /// noticed.
     pub const FEED: Self = Self {
         first: Duration::from_secs(1),
         max: Duration::from_secs(10),

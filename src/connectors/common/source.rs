@@ -115,8 +115,8 @@ pub trait OrderSource: Send + Sync + 'static {
         Ok(Vec::new())
     }
 
-    /// Brings the subscriptions of the channel's webhooks, or of its queue, into order. Those for other addresses stay as
-    /// they are. A repetition changes nothing.
+    /// Creates, repairs or deletes the subscriptions of the channel's webhooks, or of its queue. Subscriptions for
+    /// other addresses stay as they are. The call is idempotent.
     async fn subscribe(
         &self,
         _channel: &ChannelConfig,
@@ -130,7 +130,7 @@ pub trait OrderSource: Send + Sync + 'static {
         Ok(None)
     }
 
-    /// The part of the catalogue to which a page belongs, and the way around it.
+    /// Names the part of the catalogue to which a page belongs, and returns the cursor that skips that part.
     fn skip_catalogue_part(&self, _page: Option<&str>) -> SkippedPart {
         SkippedPart { name: "the rest".into(), next: None }
     }

@@ -37,7 +37,7 @@ const EVENTS_MAX: usize = 3_000;
 pub(super) const EVENTS_SPAN_MS_MAX: u64 = 47 * 3_600_000;
 const EVENTS_SPAN_MS_MIN: u64 = 60_000;
 
-/// What readings of the catalogue keep between calls. All of it can be fetched again.
+/// The data that catalogue readings cache between calls. All of it can be fetched again.
 #[derive(Default)]
 pub(super) struct CatalogueCache {
     /// The page whose parts are being handed out.
@@ -57,7 +57,7 @@ pub(super) struct FetchedPage {
     pub(super) next: Option<ListPage>,
 }
 
-/// The place of a reading.
+/// The position of a reading in the catalogue.
 #[derive(Clone, Copy, Deserialize, Serialize)]
 struct Cursor {
     #[serde(flatten)]
@@ -351,8 +351,8 @@ enum RequestedArticles<'a> {
 /// See [`catalogue::barcodes`].
 type Barcodes = BTreeMap<String, Option<String>>;
 
-/// The barcode of an inventory item; `None` if the SKU is none. Without an answer, a listing must not be taken for one of
-/// Seller Hub.
+/// The barcode of an inventory item; `None` if the SKU is not an inventory item. A SKU that eBay could not look up is
+/// an error, so that its listing is not mistaken for one of Seller Hub.
 fn inventory_barcode<'a>(barcodes: &'a Barcodes, sku: &str) -> Result<Option<&'a str>, ApiError> {
     match barcodes.get(sku) {
         None if is_sku(sku) => Err(ApiError::Refused("eBay could not look up the SKU".into())),

@@ -16,7 +16,8 @@ use crate::api::ApiError;
 const RENEWAL_MS_MAX: u64 = 31 * DAY_MS;
 
 impl Ebay {
-    /// The masked listings in the next span of end times. The spans go round, because one call cannot cover a month.
+    /// The masked listings in the next span of end times. One call cannot cover a month, so successive calls cycle
+    /// through the spans.
     pub(super) async fn next_masked(&self) -> Result<Vec<String>, ApiError> {
         let (now_ms, searched_ms) = (runtime::clock::now_ms(), *self.cache.searched_ms.lock());
         let from_ms = if (now_ms..now_ms + RENEWAL_MS_MAX).contains(&searched_ms) {

@@ -46,7 +46,6 @@ impl EbaySettings {
     }
 }
 
-/// A client of eBay's API.
 pub struct Ebay {
     api: ChannelApi,
     /// The same address, for answers in XML or without a body.

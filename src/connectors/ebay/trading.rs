@@ -62,7 +62,7 @@ pub(super) struct TradingCall<'a> {
     pub(super) fields: &'a str,
 }
 
-/// A page of the listings that end after a time, those that end first at the start.
+/// A page of the listings that end after a time, sorted by end time.
 #[derive(Clone, Copy, PartialEq, Eq, serde::Deserialize, serde::Serialize)]
 pub(super) struct ListPage {
     pub(super) from_ms: u64,
@@ -77,7 +77,7 @@ impl ListPage {
         Self { from_ms: runtime::clock::now_ms(), size: PAGE, number: 1 }
     }
 
-    /// The page behind this one, if this one cannot be read.
+    /// The following page, for when this one cannot be read.
     pub(super) const fn skipped(self) -> Self {
         Self { number: self.number.saturating_add(1), ..self }
     }

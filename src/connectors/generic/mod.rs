@@ -38,7 +38,6 @@ const RESPONSE_BYTES_MAX: usize = 4 << 20;
 /// How old a signature may be, or how far in the future, by the specification of Standard Webhooks.
 const CLOCK_OFF_MS_MAX: u64 = 300_000;
 
-/// A client of an adapter.
 pub struct Adapter {
     api: ChannelApi,
     /// The end of its URL, if that is a slash.

@@ -56,7 +56,8 @@ impl Odoo {
         }
     }
 
-    /// Judges a product that a search does not find. A search also hides those of other companies, but `read` refuses them.
+    /// Decides whether a product that a search does not find is deleted. A search also hides the products of other
+    /// companies, but `read` refuses those with an error.
     async fn absent(&self, id: u64) -> Result<LookupResult, ApiError> {
         let request = json!({ "ids": [id], "fields": ["active"] });
         let response = self.call(self.session().await?, MODEL, "read", &request).await?;

@@ -122,7 +122,6 @@ impl OdooErp {
         Ok(names.iter().filter(|name| found.binary_search(name).is_err()).cloned().collect())
     }
 
-    /// All kits.
     pub async fn kits(&self) -> Result<Vec<Kit>, ApiError> {
         if !self.odoo.has_kits().await? {
             return Ok(Vec::new());
@@ -130,7 +129,8 @@ impl OdooErp {
         kits::read(&self.odoo.kit_lists().await?).map_err(ApiError::Unreadable)
     }
 
-    /// The finished ones among some changed moves, and the sales and deliveries of all.
+    /// Reads the records of the finished moves among `moves`, and of the sales and deliveries to which any of the moves
+    /// belong.
     pub(super) async fn read_moves(
         &self,
         moves: &[ChangedRecord],
@@ -274,7 +274,7 @@ impl OdooErp {
                 Err(ApiError::Unreadable(reason)) => {
                     unread += 1;
                     if unread == orders.len() && unread > 1 {
-                        // No single sale is at fault for that.
+                        // Every sale is unreadable, so no single one is the cause.
                         return Err(ApiError::Unreadable(reason));
                     }
                     all.push(Err(reason));

@@ -58,7 +58,7 @@ impl OdooErp {
             }
         };
         let all = found.into_iter().filter_map(|record| changed(record, product_field));
-        // The marked moves are listed at any age.
+        // The search also returns the marked moves, however old they are. Keep only the changed ones.
         let all = all.filter(|record| record.written.is_some_and(|at| at + SECOND_MS > since_ms));
         Ok(Probe { records: all.collect(), marks, is_used: true })
     }

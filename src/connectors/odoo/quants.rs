@@ -52,7 +52,6 @@ pub(super) struct Quant {
     user_id: Value,
 }
 
-/// How the units of a product are tracked.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Tracking {
@@ -103,7 +102,6 @@ impl QuantShelf {
         self.0.iter().map(|quant| quant.quantity).sum()
     }
 
-    /// Reserved units.
     pub(super) fn reserved(&self) -> f64 {
         self.0.iter().map(|quant| quant.reserved_quantity).sum()
     }

@@ -255,7 +255,6 @@ impl Odoo {
     }
 }
 
-/// The fields of a move.
 pub(super) fn move_fields(version: Version) -> Vec<&'static str> {
     [version.done_units()].into_iter().chain(MOVE).collect()
 }

@@ -64,7 +64,7 @@ impl Odoo {
         if last.created > mark.created + overlap {
             return Ok(None);
         }
-        // The mark of a record that is gone stays, until a new id shows whether it was deleted or lost.
+        // Keep the mark of a missing record until a new id shows whether it was deleted, or lost in a restore.
         Ok(Some(if newest.id > mark.id { newest } else { mark }))
     }
 

@@ -41,7 +41,7 @@ const PRODUCT: RuleTopic = RuleTopic {
     filter: "[]",
     sent: &["write_date"],
 };
-/// The last is for Odoo 19 and later. Earlier versions tell of a move before it is final.
+/// The last rule is only for Odoo 19 and later. Earlier versions report a move before it is committed.
 static TOPICS: [RuleTopic; 4] = [
     RuleTopic {
         name: "sale.order",

@@ -110,7 +110,7 @@ impl Version {
         self >= Self(17, 0)
     }
 
-    /// Returns true if an API key can have an end.
+    /// Returns true if an API key can have an expiry date.
     pub(super) fn has_ending_keys(self) -> bool {
         self >= Self(18, 0)
     }

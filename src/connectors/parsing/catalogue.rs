@@ -6,7 +6,6 @@ use serde_json::Value;
 use types::catalogue::{Description, Product};
 use types::limits::{BARCODE_LEN_MAX, NAME_LEN_MAX, PICTURE_LEN_MAX, QUANTITY_MAX};
 
-/// One page of a catalogue.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CataloguePage {
     /// The products. The listings of one product may be spread over several pages.
@@ -26,7 +25,7 @@ pub struct CataloguePage {
 pub struct SkippedPart {
     /// Its name for people, such as "the marketplace A1PA6795UKMFR9".
     pub name: String,
-    /// The cursor of the page behind it, if there is a way there.
+    /// The cursor of the page after this part, if the reading can continue there.
     pub next: Option<String>,
 }
 
@@ -58,7 +57,8 @@ pub struct ProductOutline {
     pub listings: Vec<String>,
     /// True if it is not published.
     pub is_draft: bool,
-    /// True if the marketplace ships it, if the channel says so. It is fetched if the ledger knows otherwise.
+    /// Whether the marketplace ships the product; `None` if the channel does not say. The product is fetched if the
+    /// ledger disagrees.
     pub is_fulfilled: Option<bool>,
 }
 

@@ -44,7 +44,8 @@ struct LineBody {
     backorder: Option<bool>,
 }
 
-/// Derives the secret of a channel's checkout from one of its own, which is never shown. A public key gives none.
+/// Derives a channel's checkout secret from one of its webhook secrets, which stays hidden. Returns `None` for a public
+/// key.
 #[must_use]
 pub fn secret(channel: &str, own: &str) -> Option<String> {
     let key = hmac::Key::new(hmac::HMAC_SHA256, own.as_bytes());

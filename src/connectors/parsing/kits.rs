@@ -14,7 +14,6 @@ pub struct Product {
 /// A product that is shipped as others.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Kit {
-    /// The kit.
     pub product: Product,
     /// The quantity of each product in stock that one kit takes, or why it is unknown. It may be a fraction of the product's
     /// unit, and is above zero.

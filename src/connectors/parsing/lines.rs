@@ -16,7 +16,7 @@ const REPEATED: &str = "several lines have this id, and only the first is record
 /// The lines of an order that cannot be booked.
 #[derive(Default)]
 pub struct OddLines {
-    /// The fault of the first one, and its id.
+    /// The error and the id of the first unreadable line.
     first: Option<(String, String)>,
     odd: usize,
     good: usize,

@@ -27,8 +27,8 @@ impl Originals {
         }
     }
 
-    /// Adds a named value if its name speaks of an order and `is_marked`, or else the numbers in it that have a
-    /// marketplace's shape.
+    /// Adds a field's value if `is_marked` and the field's name contains "order". Also adds the numbers in the value
+    /// that have a marketplace's format.
     pub fn add_named(&mut self, name: &str, value: &Value, is_marked: bool) {
         if is_related(name) {
             return;

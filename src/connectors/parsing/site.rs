@@ -53,7 +53,8 @@ pub fn site_of(address: &str) -> String {
     if path.is_empty() { host.into() } else { format!("{host}/{path}") }
 }
 
-/// Replaces what an unknown site says by a request to fetch its order, if the shop can be asked.
+/// Replaces the facts from an unknown site with a request to fetch their order. Without an order, or unless
+/// `can_fetch`, the webhook is ignored.
 #[must_use]
 pub fn distrust(parsed: Parsed, can_fetch: bool) -> Parsed {
     let facts = match &parsed.understood {

@@ -33,7 +33,7 @@ const ITEMS: &str = "items:";
 /// Source: Shopify's changelog, "Partner apps must enable bulk operations before use".
 const ALLOW_BULK: &str = "For a partner's app, choose Allow bulk queries under API access requests in the Partner Dashboard";
 
-/// The download that goes on at a cursor.
+/// The open download, and the cursor at which it continues.
 #[derive(Default)]
 pub(super) struct PausedDownload(Mutex<Option<(String, Download)>>);
 

@@ -31,13 +31,12 @@ use crate::source::HasPlaces;
 const UNPLACED: &str = "the shop does not tell from which place it will ship an order, so online orders count at the shop's default \
      location until they are shipped";
 
-/// How often an order is asked for again that has no fulfillment order. The poller's pauses add up to a minute. An
-/// order that only a third party ships has none for good, if the app may not see those.
+/// How often an order without a fulfillment order is fetched again. The poller's pauses add up to a minute. An order
+/// that only a third party ships never shows one, if the app may not see third-party fulfillment orders.
 const ROUTING_TRIES: u32 = 5;
 /// Most orders that wait to be routed. Others are taken as they are.
 const UNROUTED_MAX: usize = 10_000;
 
-/// A store's orders.
 pub struct ShopifyOrders {
     store: ShopifyStore,
     /// Most orders on one page. Lowered if the store found a query too expensive.
@@ -339,7 +338,7 @@ mod tests {
         assert_eq!(next, None);
     }
 
-    /// A page that is too dear is too dear each time: nothing would ever be polled.
+    /// A page that exceeds the cost limit fails on every retry, so no order would ever be polled.
     #[tokio::test]
     async fn a_page_that_costs_too_much_is_halved() {
         let fake = Fake::start(|asked: FakeRequest| async move {

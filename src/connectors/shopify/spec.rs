@@ -103,7 +103,7 @@ static SPEC: KindSpec = KindSpec {
 };
 
 fn prepare(channel: &mut ChannelConfig) -> Vec<String> {
-    // A store names itself by its `myshopify.com` domain, so another address of its API says nothing.
+    // Webhooks identify a store by its `myshopify.com` domain, so any other API address cannot be matched against them.
     let own =
         channel.api.iter().map(|api| &api.base_url).filter(|url| url.contains(".myshopify.com"));
     let sites = channel.sites.iter().chain(own).map(String::as_str);

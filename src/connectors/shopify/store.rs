@@ -31,9 +31,7 @@ pub enum Access {
     App {
         /// `https://{shop}.myshopify.com/admin/oauth/access_token`.
         token_url: String,
-        /// The client id.
         id: String,
-        /// The client secret.
         secret: Credential,
         /// The token that the store of another organisation granted. It changes at each use.
         refresh: Option<token::RefreshToken>,

@@ -150,7 +150,7 @@ fn a_shipment_of_today_is_deducted() {
     for shipped in &undated(START_MS, 2, true) {
         ends_after_poll(&[shipped], GONE);
     }
-    // A sender without polls had no occasion to report the order while it was open.
+    // A sender that is not polled had no chance to report the order while it was open.
     ends(&[&at_adapter(OLD_MS, 2, 3)], GONE);
 }
 

@@ -46,7 +46,7 @@ fn samples_mean_what_they_meant() {
     for file in WEBHOOKS {
         golden("odoo", file, &format!("{:#?}", of_odoo(&sample("odoo", file))));
     }
-    // The move of a sale is told with its sale.
+    // The move of a sale is reported with that sale.
     let mut moves = sample_json("odoo", MOVES);
     moves[0]["sale_line_id"] = json!(false);
     let moves =

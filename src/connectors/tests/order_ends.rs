@@ -354,7 +354,7 @@ fn history_moves_no_stock() {
     let polled =
         store_polled(1, (4, 4), &json!({ "createdAt": at(1), "processedAt": format!("{old}Z") }));
     ends(&[&whole, &left, &polled], &[]);
-    // What is still open at the import, and what comes back after it, count.
+    // Units that are still open at the import count, and so do later returns.
     ends(&[&store_order(1, &[mugs(5)], &imported)], &[("MUG", (0, 1))]);
     ends(&[&whole, &store("refunds/create", &refund(30, 1, "return"))], &[("MUG", (1, 0))]);
     // An import in steps is known by the date on which the order was archived.

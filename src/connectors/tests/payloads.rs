@@ -25,7 +25,6 @@ pub(crate) fn sample(channel: &str, file: &str) -> Vec<u8> {
     std::fs::read(format!("{}/{file}", folder("samples", channel))).unwrap()
 }
 
-/// A sample as JSON.
 pub(crate) fn sample_json(channel: &str, file: &str) -> Value {
     serde_json::from_slice(&sample(channel, file)).unwrap()
 }

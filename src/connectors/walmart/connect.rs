@@ -117,7 +117,8 @@ pub(crate) async fn examine(request: Examined<'_>) -> Examination {
             add(&mut exam, format!("the key has {access} to {name}: {effect}"), fix);
         }
     }
-    // A key may lack the right to read the seller's settings. All sellers share the address, so it cannot stand in.
+    // A key may lack the permission to read the seller's settings. The client id then identifies the account, because
+    // all sellers share the address.
     let account = match seller.partner_id().await {
         Ok(id) => quoted(&id),
         Err(error) if error.passes() => {

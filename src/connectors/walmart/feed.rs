@@ -127,7 +127,8 @@ impl WalmartClient {
                     outcomes.push(Some(RowOutcome::Stale));
                     continue;
                 }
-                // The report speaks of a SKU, not of its ship nodes: of several the others go by the next feed.
+                // The report has one result for each SKU, not for each ship node. Further rows of the same SKU go into
+                // the next feed.
                 _ if self.feed_type == FeedType::MpInventory
                     && !seen.insert(row.place.listing.as_str()) =>
                 {

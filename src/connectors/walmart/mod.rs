@@ -102,7 +102,7 @@ fn seller(settings: &WalmartSettings) -> Result<Account, String> {
 /// Adds the headers that Walmart requires in each call, also in that for a token. Without `Accept` it answers XML.
 fn dressed(call: ApiCall) -> ApiCall {
     let mut random = [0; 16];
-    // Without randomness, Walmart's support only finds the call less easily.
+    // If this fails, the id is not unique. That only makes the call harder to find for Walmart's support.
     let _ = getrandom::fill(&mut random);
     let id = uuid::Builder::from_random_bytes(random).into_uuid();
     call.header("WM_QOS.CORRELATION_ID", &id.to_string())

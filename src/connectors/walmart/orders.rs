@@ -24,7 +24,6 @@ const FOUND_MAX: u64 = 10_000;
 /// The shortest span that is halved. No seller has that many orders in it, so an error has another cause.
 const SPAN_MS_MIN: u64 = 60_000;
 
-/// A seller's orders.
 pub struct WalmartOrders {
     pub(super) seller: Account,
     pub(super) base_url: String,

@@ -164,7 +164,7 @@ async fn one_of_several_nodes_must_be_named() {
     assert_eq!(put.json()["quantity"]["amount"], 8);
 }
 
-// The quantity of a third party's node was read, and the default node was told it.
+// The client read the quantity of a third party's ship node, and pushed it to the default node.
 #[tokio::test]
 async fn a_push_names_the_node_that_was_read_if_the_types_are_unknown() {
     let fake = with_nodes("{}", |what, asked| match what {

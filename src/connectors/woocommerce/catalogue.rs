@@ -40,7 +40,6 @@ struct CatalogueCursor {
     has_returned: bool,
 }
 
-/// One page of a list.
 struct ListPage {
     list: ProductRows,
     is_last: bool,
@@ -66,7 +65,8 @@ impl WoocommerceOrders {
     /// One page of the catalogue. `cursor` is `next` of the previous page.
     pub async fn catalogue_page(&self, cursor: Option<&str>) -> Result<CataloguePage, ApiError> {
         let mut page = self.products_page(None, cursor).await?.page;
-        // One call here spares an audit two for each product at the threshold. After an error, the audit asks again.
+        // One call here saves the audit two calls for each product at the threshold. After an error, the audit fetches
+        // the threshold itself.
         if !page.inactive.is_empty()
             && let Ok(threshold) = Box::pin(self.out_of_stock_threshold()).await
         {

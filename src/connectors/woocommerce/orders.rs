@@ -60,7 +60,6 @@ impl WoocommerceSettings {
     }
 }
 
-/// A store's orders.
 pub struct WoocommerceOrders {
     api: ChannelApi,
     settings: WoocommerceSettings,

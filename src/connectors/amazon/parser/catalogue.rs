@@ -14,7 +14,7 @@ use types::catalogue::{CatalogueItem, Product, Tracking};
 
 /// The value of `includedData` in a request for a listing.
 pub const INCLUDED_DATA: &str = "summaries,attributes,fulfillmentAvailability";
-/// The same for [`is_suppressed`].
+/// The value of `includedData` in a request for [`is_suppressed`].
 pub const STATUS_DATA: &str = "summaries,issues,fulfillmentAvailability";
 /// The report of all listings.
 pub const REPORT: ReportLayout = ReportLayout { separator: b'\t', sku: SKU, complete, is_inactive };

@@ -89,7 +89,8 @@ struct ItemFulfillment {
 }
 
 impl Item {
-    /// Its id and its cancelled units, if the seller lacks them. Amazon may lower the ordered quantity instead.
+    /// The item's id and its cancelled units, if it was cancelled as out of stock. Amazon may lower the ordered
+    /// quantity instead.
     fn unfound(&self, cancelled: bool) -> Option<(String, i64)> {
         let execution = self.cancellation.as_ref()?.cancellation_execution.as_ref()?;
         let line = self.image(cancelled).ok()?;

@@ -139,7 +139,6 @@ impl ApiCall {
         self
     }
 
-    /// Adds one parameter to the query.
     #[must_use]
     pub fn query(mut self, name: &str, value: &str) -> Self {
         self.target.push(if self.target.contains('?') { '&' } else { '?' });
@@ -184,7 +183,6 @@ impl ApiCall {
         self
     }
 
-    /// Sets a bearer token.
     #[must_use]
     pub fn bearer(self, token: &str) -> Self {
         self.header(AUTHORIZATION.as_str(), &format!("Bearer {token}"))
@@ -197,13 +195,11 @@ impl ApiCall {
         self.header(AUTHORIZATION.as_str(), &format!("Basic {pair}"))
     }
 
-    /// Sets a JSON body.
     #[must_use]
     pub fn json(self, value: &Value) -> Self {
         self.body("application/json", value.to_string())
     }
 
-    /// Sets the fields of a form.
     #[must_use]
     pub fn form(self, fields: &[(&str, &str)]) -> Self {
         let fields: Vec<String> = fields
@@ -213,7 +209,6 @@ impl ApiCall {
         self.body("application/x-www-form-urlencoded", fields.join("&"))
     }
 
-    /// Sets a body of this type.
     #[must_use]
     pub fn body(mut self, content_type: &str, body: impl Into<Bytes>) -> Self {
         self.body = body.into();

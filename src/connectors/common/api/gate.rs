@@ -63,7 +63,7 @@ pub async fn pass() -> Result<Option<u64>, NoResponse> {
     pass_for(Quota::Daily).await
 }
 
-/// The same for a call of any quota. Counts the call.
+/// Waits until the gate, if there is one, allows a call. Counts the call against `quota`.
 pub(super) async fn pass_for(quota: Quota) -> Result<Option<u64>, NoResponse> {
     let epoch = match GATE.try_with(Arc::clone) {
         Ok(gate) => gate.pass().await.map_err(NoResponse::Unsent)?,

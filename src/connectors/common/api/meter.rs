@@ -75,7 +75,6 @@ impl CallMeter {
         self.0.lock().unreported += calls;
     }
 
-    /// Records whether a call got no response.
     pub fn set_unanswered(&self, is_unanswered: bool) {
         self.0.lock().unanswered = Some(is_unanswered);
     }

@@ -98,7 +98,6 @@ pub enum ApiError {
 pub struct Denial {
     /// 401 or 403, if the status of a response is the cause.
     pub status: Option<StatusCode>,
-    /// The reason in words.
     pub reason: String,
 }
 
@@ -273,7 +272,7 @@ impl ChannelApi {
         };
         let is_get = request.method() == Method::GET;
         let growing = if is_get { &self.get_timeout } else { &self.other_timeout };
-        // No change is faster than a reading.
+        // A write never gets a shorter timeout than a read.
         let timeout = self.timeout.unwrap_or_else(|| growing.get().max(self.get_timeout.get()));
         let sent = Instant::now();
         let response = match tokio::time::timeout(timeout, self.exchange(request)).await {

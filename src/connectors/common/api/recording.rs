@@ -101,7 +101,6 @@ const OPERATION: &str = "x-ebay-api-call-name";
 /// One call and its response.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Exchange {
-    /// The HTTP method.
     pub method: String,
     /// The path below the API's address, and the query.
     pub target: String,
@@ -169,18 +168,18 @@ impl OpenExchange {
 /// The treatment of a field's texts.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Privacy {
-    /// They are left out, and the fields inside decide for themselves.
+    /// The field's texts are redacted. Nested fields are classified by their own names.
     Unknown,
-    /// They are kept, and the fields inside decide for themselves.
+    /// The field's texts are kept. Nested fields are classified by their own names.
     Harmless,
-    /// They are kept, and those inside too.
+    /// The field's texts are kept, and so are those of nested fields that are not private.
     HarmlessWithin,
     /// Nothing inside is kept.
     Private,
 }
 
 impl Privacy {
-    /// That of a field inside.
+    /// Classifies a nested field by its name.
     fn of(self, name: &str) -> Self {
         let name: String = name.chars().filter(char::is_ascii_alphanumeric).collect();
         let name = name.to_ascii_lowercase();
@@ -241,7 +240,7 @@ pub fn redacted(body: &[u8]) -> String {
     })
 }
 
-/// The same for a failure, with the service's reason.
+/// The redacted copy of an error's body, with the service's reason.
 fn redacted_error(body: &[u8]) -> String {
     let (copy, reason) = (redacted(body), super::reason::reason(body));
     match (serde_json::from_str(&copy), reason) {

@@ -23,7 +23,6 @@ const DESCRIBED_BYTES_MAX: usize = 256 << 10;
 /// An answer with any status.
 #[derive(Clone, Debug)]
 pub struct HttpResponse {
-    /// The HTTP status.
     pub status: StatusCode,
     pub headers: HeaderMap,
     /// The whole body.

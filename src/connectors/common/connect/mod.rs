@@ -30,26 +30,26 @@ pub struct PromptedKey {
     pub key: &'static str,
     /// Its name at the service, such as "Consumer key".
     pub label: &'static str,
-    /// The need for it.
+    /// Whether the key is required.
     pub need: KeyNeed,
 }
 
-/// The need for a key.
+/// Whether a key is required, and where its value comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyNeed {
-    /// Always.
+    /// The key is required.
     Needed,
-    /// Not always. The checks say when.
+    /// The key is optional, unless the checks report that it is needed.
     Optional,
-    /// It is needed unless another key is given, which these words name.
+    /// The key is required unless another one is given. The text names that other key.
     Unless(&'static str),
-    /// It has this value unless another is given.
+    /// The key has this default.
     Usually(&'static str),
-    /// It is needed, and the seller's consent gives it.
+    /// The key is required, and the seller's consent supplies it.
     ByConsent,
-    /// Only the seller's consent needs it. It is no key of the config, and is not kept.
+    /// Only the consent flow needs the key. It is not a config key, and is not stored.
     ForConsent,
-    /// It has one of these values. The first is the default.
+    /// The key has one of these values. The first is the default.
     Choice(&'static [KeyChoice]),
 }
 
@@ -59,7 +59,7 @@ pub struct KeyChoice {
     pub value: &'static str,
     /// The word that a person chooses.
     pub word: &'static str,
-    /// Its effect.
+    /// A description of the choice's effect.
     pub text: &'static str,
 }
 
@@ -88,10 +88,10 @@ pub enum ConsentReturn {
 /// The result of the checks of a channel.
 #[derive(Debug, Default)]
 pub struct Examination {
-    /// All that was checked and is worth a line, in order.
+    /// The findings to show to the user, in order.
     pub findings: Vec<Finding>,
-    /// A text that is the same for all credentials and spellings of this shop, and for no other shop of the kind. Without
-    /// it, the address counts. It is no secret.
+    /// Identifies the shop among those of its kind, whatever credentials and spelling of the address are used. `None`
+    /// means that the address identifies it. It is not secret.
     pub account: Option<String>,
     /// The base URL to which the address redirects, if it does.
     pub redirect: Option<String>,
@@ -108,11 +108,10 @@ pub struct Examination {
 /// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// Its severity.
     pub verdict: Verdict,
     /// The result, in words.
     pub what: String,
-    /// The cure; empty if all is well.
+    /// How to fix the problem; empty if there is none.
     pub cure: String,
 }
 
@@ -147,8 +146,8 @@ impl Examination {
         self.findings.push(Finding { verdict, what, cure });
     }
 
-    /// Adds the fault for a call that failed. `step` is what the call was for, such as "reading orders", and `rights` the
-    /// cure if it was not authorised.
+    /// Adds the error for a failed call. `step` is the purpose of the call, such as "reading orders". `rights` is the
+    /// fix to show if the call was not authorised.
     pub fn failed(&mut self, step: &str, error: &ApiError, rights: &str) {
         let fix = match error {
             ApiError::Unauthorised(_) => rights,
@@ -156,7 +155,7 @@ impl Examination {
             ApiError::Unreachable(_) => {
                 "Check the address, and that this server can reach it. Then try again"
             }
-            // Its text has the cure.
+            // The error's own text includes the fix.
             ApiError::Unusable(_) => "",
             ApiError::NotFound(_) | ApiError::Refused(_) | ApiError::Unreadable(_) => {
                 "Check api.base_url"
@@ -175,7 +174,7 @@ impl Examination {
         result.map_err(|error| self.warn(format!("{step} failed: {error}"), fix)).ok()
     }
 
-    /// The channel of some settings, with those that were found so far. Adds their errors as faults.
+    /// Builds the channel from the given settings and those found so far. Adds each validation error as a finding.
     pub fn channel(
         &mut self,
         name: &str,
@@ -244,7 +243,7 @@ pub struct Subscriptions {
     pub found: Vec<String>,
     /// Those that were missing or switched off, and work now.
     pub made: Vec<String>,
-    /// Why others cannot be made, with the cure.
+    /// Why the other subscriptions cannot be created, and how to fix that.
     pub missing: Option<String>,
 }
 
@@ -263,18 +262,18 @@ impl Subscriptions {
 /// An operation on a channel's subscriptions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subscribing {
-    /// Make the missing ones, and switch the others on.
+    /// Creates the missing subscriptions, and enables the others.
     Repair,
-    /// The same, and give all the channel's secret, which may be new.
+    /// Like `Repair`, and also sets the channel's secret, which may be new, on every subscription.
     Renew,
-    /// Delete them.
+    /// Deletes the subscriptions.
     End,
-    /// Delete those that `Repair` can make at another address. Others were made by hand, and stay.
+    /// Deletes the subscriptions that `Repair` can recreate at another address. Those that were created by hand stay.
     Leave,
 }
 
 impl Subscribing {
-    /// Returns true if it makes none.
+    /// Returns true if the operation deletes subscriptions and creates none.
     pub(crate) const fn deletes(self) -> bool {
         matches!(self, Self::End | Self::Leave)
     }

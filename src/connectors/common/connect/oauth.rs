@@ -17,7 +17,7 @@ pub(crate) struct GrantedTokens {
     pub(crate) refresh_token_expires_in: Option<u32>,
 }
 
-/// A setting without which there is no consent.
+/// Returns a setting that the consent flow requires, or an error that names it.
 pub(crate) fn needed<'a>(settings: &'a ChannelSettings, key: &str) -> Result<&'a str, String> {
     settings.get(key).ok_or_else(|| format!("{key}: the seller's consent needs it"))
 }

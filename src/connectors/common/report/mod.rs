@@ -63,7 +63,6 @@ pub(crate) enum ReportStep {
     },
 }
 
-/// The result of a step.
 #[derive(Default)]
 pub(crate) struct ReportProgress {
     /// The listings and the pause, without a cursor.
@@ -190,7 +189,8 @@ pub(crate) fn split_url(
     let is_storage = scheme == Some("https")
         && authority.port().is_none()
         && authority.host().to_ascii_lowercase().ends_with(domain);
-    // An API without TLS is simulated, or on an inner network. Only its own host may serve its files so.
+    // An API without TLS is simulated, or on an internal network. Only its own host may serve its files over plain
+    // HTTP.
     let is_own = base.scheme_str() == Some("http")
         && scheme == Some("http")
         && base.host() == Some(authority.host());

@@ -32,7 +32,6 @@ use types::errors::ErrorCode;
 pub struct ChannelConfig {
     /// Its name in URLs and in the API.
     pub name: String,
-    /// The kind of marketplace.
     pub kind: ChannelKind,
     /// Any of them verifies a webhook, so that a secret can be rotated. eBay: the verification token of its challenge.
     /// Odoo: the last part of the webhook's path.
@@ -264,7 +263,7 @@ impl ChannelConfig {
         self.push != Some(false) && self.api.as_ref().is_some_and(self.kind.settings.is_granted)
     }
 
-    /// The keys that its secrets are. Public keys are left out, because they sign nothing.
+    /// The HMAC keys, decoded from the channel's secrets. Public keys are left out, because they cannot sign.
     #[must_use]
     pub fn signing_keys(&self) -> Vec<Vec<u8>> {
         let secrets = self.secrets.iter().map(Secret::expose);

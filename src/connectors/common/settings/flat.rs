@@ -98,18 +98,15 @@ impl ChannelSettings {
         CREDENTIALS.contains(&key)
     }
 
-    /// The items of a list.
     pub fn items(text: &str) -> impl Iterator<Item = &str> {
         text.split(',').map(str::trim).filter(|item| !item.is_empty())
     }
 
-    /// The value of a key.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<&str> {
         self.values.get(key).map(String::as_str)
     }
 
-    /// Sets a key.
     pub fn set(&mut self, key: impl Into<String>, value: impl Into<String>) {
         self.values.insert(key.into(), value.into());
     }
@@ -131,7 +128,7 @@ impl ChannelSettings {
         let is_plain = |c: char| c.is_ascii_alphanumeric();
         let hidden =
             values.filter(|value| !value.is_empty()).fold(text.to_string(), |text, value| {
-                // A form or a URL escapes the signs in a value, and leaves its runs of letters and digits.
+                // URL encoding escapes the punctuation in a value, but keeps its runs of letters and digits.
                 let runs = value.split(|c| !is_plain(c)).filter(|run| run.len() >= RUN_LEN_MIN);
                 runs.fold(text.replace(value, "…"), |text, run| text.replace(run, "…"))
             });

@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 pub struct IssuedTokens {
     /// The refresh token for the next renewal.
     pub refresh: String,
-    /// The access token.
     pub access: String,
     /// When the access token ends, in milliseconds since the Unix epoch.
     pub access_ends_ms: u64,

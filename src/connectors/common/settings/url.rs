@@ -9,7 +9,7 @@ use parking_lot::RwLock;
 static INNER_HOSTS: RwLock<Vec<String>> = RwLock::new(Vec::new());
 
 thread_local! {
-    /// The same of a config that this thread is checking, which may never be used.
+    /// The hosts of `outgoing.plain_http` in a config that this thread is checking, and that may never be used.
     static CHECKED_HOSTS: RefCell<Option<Vec<String>>> = const { RefCell::new(None) };
 }
 

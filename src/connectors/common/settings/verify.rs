@@ -43,21 +43,15 @@ pub struct Verify {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Form {
-    /// Plain text.
     Text,
-    /// Hexadecimal.
     Hex,
-    /// Base64.
     Base64,
 }
 
-/// The unit of a timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum TimeUnit {
-    /// Seconds.
     S,
-    /// Milliseconds.
     Ms,
 }
 

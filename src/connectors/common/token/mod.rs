@@ -26,7 +26,7 @@ const NO_JSON: &str = "no token: the response is no JSON. Check api.base_url and
 const LIFE_S: u64 = 300;
 /// The longest life that is believed, in seconds.
 const LIFE_S_MAX: u64 = 86_400;
-/// If a token younger than this is refused, it is not the cause: a new one would be refused too.
+/// A refused token younger than this is not renewed, because a new one would be refused too.
 const YOUNG: Duration = Duration::from_secs(60);
 /// How long nobody asks for a token after a failure.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
@@ -41,7 +41,6 @@ pub enum TokenGrant {
     },
     /// In the name of the user who granted this refresh token.
     RefreshToken {
-        /// The refresh token.
         token: RefreshToken,
         /// The scope, if the issuer requires one.
         scope: Option<String>,
@@ -95,7 +94,7 @@ struct TokenCache {
 struct HeldToken {
     token: Credential,
     since: Instant,
-    /// Another client asked for it, so its age is not known.
+    /// True if another client requested the token, so that its age is unknown.
     is_adopted: bool,
     renew_at: Instant,
     ends_at: Instant,
@@ -159,7 +158,7 @@ impl ApiToken {
         }
         match self.current(Some(&token)).await {
             Ok(token) => Ok(api.send(make(token.expose())).await?),
-            // The channel's own answer is closer to the cause.
+            // The API's response explains the failure better than the token error does.
             Err(ApiError::Unauthorised(_)) => Ok(response),
             Err(error) => Err(error.into()),
         }

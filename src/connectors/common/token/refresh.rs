@@ -9,7 +9,7 @@ use tokio::sync::Mutex;
 use crate::api::Credential;
 use crate::settings::{IssuedTokens, Stored, TokenStore};
 
-/// The refresh token that a seller granted, and the place of its successors.
+/// The refresh token that a seller granted, and the store for the tokens that replace it.
 #[derive(Clone, Debug)]
 pub struct RefreshToken {
     pub(super) first: Credential,
@@ -49,7 +49,7 @@ impl crate::settings::ChannelConfig {
     }
 }
 
-/// A store that ends with its clients.
+/// An in-memory token store. Its tokens are lost when its last client is dropped.
 #[derive(Default)]
 pub(crate) struct MemoryTokens {
     turn: Arc<Mutex<()>>,

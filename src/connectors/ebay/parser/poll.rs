@@ -117,7 +117,7 @@ fn interpret(order: &Value) -> Result<ParseResult, String> {
     let sizes: Vec<(String, i64)> = voided.map(|line| (line.id, line.quantity)).collect();
     let cancel = order.cancel.as_ref().filter(|_| is_cancelled);
     let reason = cancel.and_then(|cancel| cancel.reason(&id, version, sizes.clone()));
-    // The refund of a cancellation may come before its end.
+    // The refund may arrive while the cancellation is still in progress.
     let is_refunded =
         order.payment.as_deref() == Some("FULLY_REFUNDED") && cancel_state != Some("IN_PROGRESS");
     let ended = lines.iter().filter(|line| is_refunded && line.fulfilled < line.quantity);

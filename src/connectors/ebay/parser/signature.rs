@@ -78,7 +78,6 @@ impl Digest {
     }
 }
 
-/// One of eBay's public keys.
 #[derive(Clone, Debug)]
 pub struct EbayKey {
     key: VerifyingKey,

@@ -38,7 +38,6 @@ pub struct TradingResponse {
     root: Element,
 }
 
-/// An error in an answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TradingError {
     /// eBay's number of the error.
@@ -93,7 +92,7 @@ pub struct Article {
     pub id: String,
     /// Its SKU as eBay spells it; may be empty.
     pub sku: String,
-    /// What tells it from the other variations; empty without variations.
+    /// The attributes that distinguish this variation from the others; empty without variations.
     pub specifics: Vec<Specific>,
     /// Its barcode; may be empty.
     pub barcode: String,

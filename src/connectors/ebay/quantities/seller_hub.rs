@@ -62,7 +62,7 @@ struct Revision<'a> {
     row: QuantityRow,
 }
 
-/// What became of a revision.
+/// The result of sending a revision.
 struct Sent {
     outcome: RowOutcome,
     /// The units that were sold between the reading and the revision.
@@ -95,7 +95,7 @@ async fn read_list(
                 failures += 1;
                 next = (failures < FAILED_PAGES_MAX).then(|| page.skipped());
             }
-            // The single calls say what it means.
+            // The calls for single listings that follow report the rate limit.
             Err(ApiError::Limited { wait_ms: LIMIT_WAIT_MS.. }) => break,
             Err(error) => return Err(error),
         }
@@ -112,7 +112,7 @@ impl Listings {
         let labels: BTreeSet<&str> = labels.map(String::as_str).collect();
         let mut read = BTreeMap::new();
         if (2..=PAGE).contains(&items.len()) && !labels.is_empty() {
-            // After an error, the single calls say what it means.
+            // An error is ignored here: the calls for single listings that follow report its cause.
             let found = ebay.labelled(&Vec::from_iter(labels)).await.unwrap_or_default();
             read.extend(found.into_iter().map(|listing| (listing.item.clone(), Ok(listing))));
         }
@@ -284,7 +284,7 @@ pub(super) async fn set(ebay: &Ebay, rows: &[QuantityRow]) -> Result<Vec<RowOutc
         };
         is_first = false;
         for (mut revision, sent) in call.into_iter().zip(response) {
-            // The same quantity is sent again without a new reading, which would take it for a sale.
+            // Resend the same quantity without a new reading, which would mistake the effect of this call for a sale.
             let Some(Sent { mut outcome, overwritten }) = sent else {
                 calls.push(vec![revision]);
                 continue;

@@ -299,7 +299,8 @@ impl Envelope {
         let lines: Vec<RemovalLine> = lines.collect::<Result<_, _>>()?;
         let places =
             lines.iter().zip(&data.lines).filter_map(|(line, Removed { location, .. })| {
-                // Senders may have other things under this name, which were always ignored.
+                // Some senders use `location` for other data. Such values have always been ignored, so they are not
+                // errors.
                 let named = |place: &Value| json::shaped::<Scalar>(place).ok()?.id("location").ok();
                 Some((line.id.clone(), named(location).or_else(|| named(&data.location))?))
             });

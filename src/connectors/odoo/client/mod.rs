@@ -52,7 +52,6 @@ impl OdooSettings {
     }
 }
 
-/// A client of a database's API.
 pub struct Odoo {
     api: ChannelApi,
     pub(super) settings: OdooSettings,

@@ -300,7 +300,8 @@ impl DatabaseChecks<'_> {
         Ok(())
     }
 
-    /// Odoo does not say which key a call used. So its end is known only if the user has one valid key.
+    /// Finds the expiry date of the API key. Odoo does not say which key a call used, so the date is known only if the
+    /// user has exactly one valid key.
     async fn find_end_of_key(&mut self, user: u64) {
         #[derive(Deserialize)]
         struct ApiKey {

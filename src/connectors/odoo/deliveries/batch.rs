@@ -49,7 +49,7 @@ impl OdooErp {
         let all: BTreeSet<usize> = (0..plans.len()).collect();
         batch.set_demand(&all).await?;
         if Box::pin(batch.ship(&all)).await? && plans.len() > 1 {
-            // The reservations that were in the way may have left with this batch.
+            // Retry the blocked deliveries: this batch may have shipped the reservations that blocked them.
             let mut blocked = all;
             blocked.retain(|position| batch.runs.get(*position).is_some_and(Run::is_blocked));
             Box::pin(batch.ship(&blocked)).await?;
@@ -188,8 +188,8 @@ impl<'a> Batch<'a> {
         Ok(!shipped.is_empty())
     }
 
-    /// Validates those transfers alone that are still open. If Odoo has a question about one transfer, it responds with
-    /// a dialog and validates none.
+    /// Validates each transfer that is still open in a call of its own. If one transfer of a shared call needs a
+    /// confirmation, Odoo responds with a dialog and validates none.
     async fn validate_rest(&mut self, validated: Shares) -> Result<(), ApiError> {
         for (position, transfers) in validated {
             let open = self.runs.get(position).map(Run::open_transfers).unwrap_or_default();

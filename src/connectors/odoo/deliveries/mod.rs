@@ -55,7 +55,7 @@ struct Product {
 
 /// Why the work on a delivery ends early.
 enum Stop {
-    /// Only a person can mend it.
+    /// A person must fix this problem.
     Waits(String),
     Failed(ApiError),
 }
@@ -193,7 +193,7 @@ impl Goods {
         self.moves(delivery, false).filter(|one| !one.is_reserved && one.units > 0).collect()
     }
 
-    /// Why so many shipped units are still open in Odoo.
+    /// The message that explains why `lacking` shipped units are still open in Odoo.
     fn wait(&self, lacking: Amount) -> String {
         let sku = self.lines.first().map_or("", |(line, _)| &line.sku);
         if self.is_blocked {

@@ -112,7 +112,6 @@ impl<'a> Run<'a> {
         (self.delivery, self.is_stale) = (delivery, false);
     }
 
-    /// The outcome of the run.
     pub(super) fn finish(self) -> Delivered {
         let Self { delivery, goods, others: mut lines, mut waits, .. } = self;
         for one in goods {
@@ -192,7 +191,8 @@ impl<'a> Run<'a> {
             let (requested, shipped) = (one.due(|line| line.wanted), one.due(|line| line.shipped));
             let (done, open) = (one.units(delivery, true), one.units(delivery, false));
             one.is_shipped = one.lines.iter().map(|(line, _)| line.shipped).sum::<Amount>() > sent;
-            // Somebody has cancelled or deleted units. If the order ships them nevertheless, the books need that.
+            // Somebody has cancelled or deleted units in Odoo. If the order ships them anyway, Odoo must still record
+            // the shipment.
             let is_lost = one.is_shipped && !delivery.is_short && done + open < shipped;
             one.demand = (is_edited || is_lost).then(|| (requested - done).positive());
         }
@@ -296,8 +296,8 @@ impl<'a> Run<'a> {
         json!([0, 0, fields])
     }
 
-    /// The fields of a transfer beside `transfer_count` others. Only units that are added after all were shipped or
-    /// cancelled, and those of another warehouse, need a second one.
+    /// The fields of a new transfer; the delivery has `transfer_count` transfers so far. A second transfer is needed only
+    /// for another warehouse, or for units that are added after all were shipped or cancelled.
     fn new_transfer(&self, transfer_count: usize, warehouse: Warehouse, moves: &[Value]) -> Value {
         let DeliveryPlan { name, origin, .. } = self.plan;
         let name = if transfer_count == 0 {
@@ -313,8 +313,8 @@ impl<'a> Run<'a> {
         })
     }
 
-    /// Chooses the units to validate, by move. Units that Odoo has not reserved for them are among these only if it has
-    /// none reserved for others.
+    /// Chooses the units to validate, by move. Unreserved units are included only if Odoo has reserved none of the
+    /// product for other transfers.
     pub(super) async fn shipments(&mut self) -> Result<BTreeMap<u64, Amount>, ApiError> {
         let (delivery, mut all) = (&self.delivery, BTreeMap::new());
         for one in &mut self.goods {
@@ -352,7 +352,7 @@ impl<'a> Run<'a> {
         changes
     }
 
-    /// Asks for the units that a validation has dropped. A type of operation may make no backorders.
+    /// Restores the demand that a validation has dropped. An operation type may be configured to create no backorders.
     pub(super) fn demand_rest(&mut self) {
         for one in &mut self.goods {
             let rest = one.total - one.units(&self.delivery, true);

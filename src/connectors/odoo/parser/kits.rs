@@ -102,7 +102,8 @@ impl KitRecords {
         })
     }
 
-    /// Returns true if a line is for a variant: that has one of the line's values of each attribute.
+    /// Returns true if a bill's line applies to a variant. For each attribute that the line names, the variant must
+    /// have one of the line's values.
     fn applies(&self, line: &Value, product: &Value) -> bool {
         let (requested, own) = (ids(line, LINE_VARIANTS), ids(product, VARIANT));
         let attribute = |value| many2one(self.values.get(value)?, "attribute_id").ok()?;

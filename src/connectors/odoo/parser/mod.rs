@@ -35,8 +35,8 @@ use types::movement::{MovementKind, StockMove};
 
 pub use tree::LocationTree;
 
-/// How the inventory adjustments are called with which quantities are pushed: `inventory_name` of the call's
-/// context, and then the `reference` of the moves that it makes.
+/// The name of the inventory adjustments that push quantities. It is sent as `inventory_name` in the call's context,
+/// and becomes the `reference` of the resulting moves.
 pub const OWN_ADJUSTMENT: &str = "stockraft";
 
 /// The id of a move begins with this. A request to fetch such an id means the order of that move.
@@ -82,9 +82,8 @@ impl MoveSettings {
     }
 }
 
-/// Takes a verified webhook apart: what the action "Send Webhook Notification" of an automation rule
-/// sends, which is the record's chosen fields and `_model`, `_id` and `_action`. It is sent once, and
-/// there is no id of a delivery.
+/// Parses a verified webhook from the action "Send Webhook Notification" of an automation rule. The body has the
+/// record's chosen fields, `_model`, `_id` and `_action`. Odoo sends it once, without a delivery id.
 #[must_use]
 pub fn parse(_headers: &HeaderMap, body: Verified<'_>, settings: &MoveSettings) -> Parsed {
     let record: Value = match json::read(body.bytes()) {
@@ -109,7 +108,8 @@ pub fn parse(_headers: &HeaderMap, body: Verified<'_>, settings: &MoveSettings) 
                 "it is not known yet whether the location is one of yours: polling tells".into(),
             ))
         }
-        // It may never come true. And who reads the shelf right after it finds the old quantity, and would correct it.
+        // The move's transaction may still be rolled back. A stock reading right after the webhook would also find the
+        // old quantity, and cause a wrong correction.
         "stock.move" if settings.early && settings.polled => Ok(ParseResult::Ignored(
             "this version tells of a move before it is final, and polling tells it after that"
                 .into(),
@@ -166,7 +166,7 @@ pub(super) fn names_new_location(record: &Value, settings: &MoveSettings) -> boo
     })
 }
 
-/// What a `stock.move` comes to.
+/// The ledger's movements for a `stock.move`.
 enum OdooMove {
     /// One movement.
     Moved(StockMove),
@@ -254,7 +254,7 @@ fn moved(record: &Value, settings: &MoveSettings, picked: &Picked) -> Result<Odo
         location: Some(location.clone()),
         to_location: to_location.cloned(),
         reference: reference.transpose()?,
-        // Without an API, nothing tells of the sale before its shipment.
+        // Without an API, the sale is not reported before its shipment.
         own_order: kind == MovementKind::Fulfilment && is_ordered(record)? && settings.fetches,
         version,
         is_count,

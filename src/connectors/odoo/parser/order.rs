@@ -23,7 +23,8 @@ use super::{
 
 /// The field with the final destination of a move, first since Odoo 20 and then since Odoo 18.
 pub(super) const ENDS: [&str; 2] = ["forecasted_location_id", "location_final_id"];
-/// Milliseconds by which the first version of a second is later than any that release 0.2 made of it.
+/// The offset in milliseconds of the first version within a second. It makes that version newer than any that release
+/// 0.2 gave to the same second.
 const FIRST_VERSION: u64 = 3;
 
 /// Reads the records of a list. A record that is listed twice is an error.
@@ -79,7 +80,8 @@ pub(super) fn is_elsewhere(one: &Value, settings: &MoveSettings) -> bool {
         && end("location_dest_id").is_some_and(|to| settings.customers.contains(&to))
 }
 
-/// The shipment or return that a move is, without its line, and its exact amount. A move that cannot be counted is none.
+/// Converts a move to a shipment or a return, without its order line, and returns its exact amount too. `None` for a
+/// move that cannot be counted.
 pub(super) fn order_move(
     one: &Value,
     settings: &MoveSettings,

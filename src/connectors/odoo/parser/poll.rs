@@ -37,7 +37,7 @@ pub(super) fn polled_move(
     polled(TOPIC, record, movement(record, settings, picked))
 }
 
-/// The record that says where the ledger lacks a part of a unit of a move; `None` for a move of whole units.
+/// The record that names the locations at which a fractional move was rounded; `None` for a move of whole units.
 fn rounded(record: &Value, settings: &MoveSettings, picked: &Picked) -> Option<PolledRecord> {
     exact_units(record, picked).ok().filter(|units| has_fraction(*units))?;
     let (kind, from, to) = way(record, settings).ok()?.ok()?;

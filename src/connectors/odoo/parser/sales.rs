@@ -38,13 +38,12 @@ pub struct SaleLists<T> {
     pub picked: T,
 }
 
-/// A parsed sale.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sale {
     /// The sale with its shipments and returns.
     pub order: PolledRecord,
-    /// Its newer shipments and returns once more, unless it is marked as a copy. Each publishes a message, and is
-    /// booked if the sale cannot be.
+    /// The sale's newer shipments and returns as separate records, unless the sale is marked as a copy. Each publishes
+    /// a message, and is recorded even if the sale cannot be.
     pub moves: Vec<PolledRecord>,
 }
 
@@ -90,7 +89,8 @@ fn origin(order: &Value, settings: &MoveSettings) -> ErpOrigin {
     }
 }
 
-/// The numbers that an order may have on another channel. Its own name is none if Odoo's usual sequence gave it: `S00023`.
+/// The numbers that an order may have on another channel. The order's own name is left out if it comes from Odoo's
+/// default sequence, such as `S00023`.
 fn originals(order: &Value, settings: &MoveSettings) -> Vec<OriginalNumber> {
     let is_given = |name: &str| {
         let number = name.strip_prefix("SO").or_else(|| name.strip_prefix('S'));

@@ -161,7 +161,7 @@ pub(super) fn place<'a>(
     Ok(settings.location(location).map(|location| (product, location.as_str())))
 }
 
-/// The amount of a sum.
+/// Converts a sum of units to an `Amount`, clamped to `QUANTITY_MAX` in both directions.
 fn bounded(units: f64) -> Amount {
     json::amount(units).unwrap_or_default().clamp((-QUANTITY_MAX).into(), QUANTITY_MAX.into())
 }

@@ -125,7 +125,7 @@ impl Week {
         self.tell("shop", vec![Fact::Image { order, version, whole: true, lines, traits: None }]);
     }
 
-    /// Polls Odoo. Its quantities are told twice, as by two polls that find the same.
+    /// Polls Odoo. Reports its quantities twice, like two polls with the same result.
     async fn poll(&mut self) {
         let mut page = Some("moves:".to_string());
         let mut records = Vec::new();

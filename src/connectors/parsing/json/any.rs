@@ -4,8 +4,8 @@ use std::fmt;
 
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 
-/// Accepts exactly the documents that a `Value` does. Serde's `IgnoredAny` also takes endless nesting, numbers out of range and
-/// halves of characters.
+/// Accepts exactly the documents that a `Value` does. Serde's `IgnoredAny` also accepts unlimited nesting, numbers out
+/// of range and lone surrogates.
 #[derive(Clone, Copy, Debug)]
 pub struct AnyJson;
 

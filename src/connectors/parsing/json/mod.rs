@@ -166,7 +166,8 @@ impl Scalar {
 /// The whole units in a number. A part of a unit cannot be sold.
 #[must_use]
 pub fn whole_units(units: f64) -> Option<i64> {
-    // Larger floats are no exact units. A barcode of 14 digits must fit, so that it can be set back.
+    // Larger floats cannot count units exactly. A 14-digit barcode that was typed as a quantity must fit, so that a
+    // push can correct it.
     let in_range = units.abs() <= 1e15;
     // 5.999 999 counts as six, because sums of floats are not exact.
     in_range.then(|| format!("{:.0}", (units + 1e-6).floor()).parse().ok()).flatten()
@@ -274,7 +275,7 @@ where
 mod tests {
     use super::*;
 
-    /// A fraction that is rounded up is sold and not there.
+    /// Rounding a fraction up would offer a unit that does not exist.
     #[test]
     fn parts_of_units_are_not_for_sale() {
         let floats = [17.0, 16.999_999_9, 2.5, -0.5, 1e300, f64::NAN];

@@ -34,7 +34,6 @@ pub struct Description {
 /// The header with the time of signing.
 #[derive(Clone, Debug)]
 pub struct Timestamp {
-    /// The name of the header.
     pub header: String,
     /// The unit in which it counts the time since the Unix epoch.
     pub unit: Unit,
@@ -42,12 +41,9 @@ pub struct Timestamp {
     pub tolerance_ms: u64,
 }
 
-/// The unit of a timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unit {
-    /// Seconds.
     S,
-    /// Milliseconds.
     Ms,
 }
 

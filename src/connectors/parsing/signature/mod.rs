@@ -33,7 +33,6 @@ pub struct SignedRequest<'a> {
     pub method: &'a Method,
     /// Path and query, exactly as they were received.
     pub target: &'a str,
-    /// All headers.
     pub headers: &'a HeaderMap,
     /// The raw body.
     pub body: &'a [u8],
@@ -100,9 +99,7 @@ pub enum Scheme {
     Token(PrefixedToken),
     /// Standard Webhooks.
     StandardWebhooks(standard_webhooks::SenderKeys),
-    /// Stripe's scheme.
     Stripe(MacKeys),
-    /// GitHub's scheme.
     GitHub(MacKeys),
     /// A scheme from a description.
     Described(Described),

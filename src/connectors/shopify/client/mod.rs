@@ -56,7 +56,6 @@ const RETRYABLE: [&str; 3] = [
     "IDEMPOTENCY_KEY_PARAMETER_MISMATCH",
 ];
 
-/// A client of a store's API.
 pub struct ShopifyClient {
     store: ShopifyStore,
     /// Most listings in one reading. Lowered if the store found a query too expensive.

@@ -232,7 +232,7 @@ impl Variant {
             let mut media = self.media.nodes.iter().chain(featured);
             media.find_map(|one| one.pointer("/preview/image/url")?.as_str()).unwrap_or_default()
         });
-        // A part of the places would pass for all of them.
+        // Drop an incomplete list of locations, which would be mistaken for the full one.
         let levels = &item.inventory_levels;
         let levels = if levels.page_info.has_next_page { [].iter() } else { levels.nodes.iter() };
         let is_tracked = item.tracked && !self.requires_components;

@@ -43,7 +43,7 @@ pub(super) struct Item {
     /// The line's id.
     pub(super) line: u64,
     pub(super) variant: Option<u64>,
-    /// Refunds and shipments copy that of a tracked item.
+    /// Refunds and shipments copy the SKU of a tracked item.
     pub(super) sku: Option<String>,
     /// True if Shopify keeps stock of the item.
     pub(super) tracked: bool,
@@ -51,7 +51,6 @@ pub(super) struct Item {
     pub(super) is_gift_card: bool,
 }
 
-/// A line of an order.
 #[derive(Debug)]
 pub(super) struct Line {
     pub(super) item: Item,
@@ -259,7 +258,7 @@ impl Item {
         Self { line, variant: None, sku: None, tracked: true, is_gift_card: false }
     }
 
-    /// Checks a SKU. An odd one of an item that is not tracked does not spoil its order.
+    /// Checks a SKU. An invalid SKU of an untracked item becomes `None`, so that its order can still be read.
     pub(super) fn sku_of(text: Option<&str>, tracked: bool) -> Result<Option<String>, String> {
         json::sku(text).or_else(|reason| if tracked { Err(reason) } else { Ok(None) })
     }

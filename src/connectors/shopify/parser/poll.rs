@@ -488,8 +488,8 @@ impl Named {
 }
 
 impl FulfillmentOrderNode {
-    /// The units of each line that its place ships, with those that have left. A closed one has only the units that
-    /// have left.
+    /// The units of each line that this fulfillment order's location ships, including those already shipped. A closed
+    /// fulfillment order counts only the shipped units.
     fn read(&self) -> Result<Vec<Assigned>, String> {
         let Some(location) = &self.assigned_location.location else { return Ok(Vec::new()) };
         let place = location.place()?;

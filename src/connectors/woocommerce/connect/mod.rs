@@ -184,7 +184,7 @@ impl StoreChecks<'_> {
         Ok(())
     }
 
-    /// Reads what the channel can do without. If the store does not tell it, that is a warning.
+    /// Reads optional data. A temporary error is returned, and any other becomes a warning.
     async fn optional<T: DeserializeOwned>(
         &mut self,
         route: &str,
@@ -285,7 +285,8 @@ impl StoreChecks<'_> {
             );
         }
         let Some(minutes) = value("woocommerce_hold_stock_minutes") else { return Ok(()) };
-        // An empty setting holds nothing. The config has no duration of 0.
+        // An empty setting means that no stock is held. The config does not accept a duration of 0, so 1 ms stands in
+        // for it.
         let minutes: u16 = minutes.parse().unwrap_or(0);
         let hold = if minutes == 0 { "1ms".into() } else { format!("{minutes}m") };
         let what = format!("unpaid orders hold their units for {minutes} minutes");

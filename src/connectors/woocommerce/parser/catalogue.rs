@@ -123,7 +123,6 @@ impl ProductRow {
             || self.variations.as_array().is_some_and(|ids| !ids.is_empty())
     }
 
-    /// Returns true if it is in the trash.
     #[must_use]
     pub fn is_trashed(&self) -> bool {
         self.status.as_deref() == Some("trash")
@@ -177,8 +176,8 @@ impl ProductRow {
         })
     }
 
-    /// The news in a webhook. A variation's texts may be its parent's, and a parent's change may change its
-    /// variations. So their product is fetched.
+    /// The catalogue facts in a webhook. A variation's texts may be its parent's, and a parent's change may change its
+    /// variations. So the whole product is fetched.
     pub(super) fn news(&self) -> Vec<CatalogueFact> {
         if self.is_trashed() {
             return vec![CatalogueFact::Deleted { id: self.id.to_string() }];

@@ -142,7 +142,7 @@ pub(super) fn interpret(value: &Value, settings: &OrderSettings) -> Result<Parse
 #[derive(Default)]
 struct ReadLines {
     lines: Vec<LineImage>,
-    /// Lines of an order that has ended, which the image may leave open.
+    /// The lines of a finished order that the image may still show as open.
     ended: Vec<RemainingUnits>,
     /// True if `lines` are all that have stock.
     is_complete: bool,
@@ -251,8 +251,8 @@ impl Order {
         (!unpaid.lines.is_empty()).then_some(Fact::Held(unpaid))
     }
 
-    /// When the units left, for a completed order that has returns, or that took none of the shop's stock, as an import
-    /// leaves it. An old order that is paid or completed now is no history.
+    /// The time at which the units left, for a completed order that has returns or, like an imported one, deducted no
+    /// stock in the shop. An old order that is paid or completed now is not history.
     fn history(&self, version: u64) -> Option<History> {
         let completed = self.date_completed_gmt.as_deref().and_then(|text| time::utc(text).ok());
         let created =

@@ -47,7 +47,6 @@ const BUNDLE: &str = "it is a bundle, and shows how often its parts suffice: map
 const OF_PARENT: &str = "it sells its parent's stock: tick \"Manage stock?\" of the variation, or map the \
     parent and name the variation in its column \"also\"";
 
-/// A client of a store's API.
 pub struct WoocommerceClient {
     api: ChannelApi,
     settings: WoocommerceSettings,
@@ -214,7 +213,7 @@ impl ReadFirst for WoocommerceClient {
                 Ok(listed) => serde_json::from_value::<Vec<Product>>(listed).map_err(|_| {
                     PushError::Refused("the response is no list of products".into())
                 })?,
-                // Its parent is at fault.
+                // The parent of these variations is the cause.
                 Err(PushError::Suspect(reason)) => {
                     for (index, _) in members {
                         put(&mut shown, index, Err(reason.clone().into()));

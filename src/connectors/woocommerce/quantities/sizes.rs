@@ -13,19 +13,18 @@ const PARENTS_MAX: usize = 4;
 /// Most growth from one call to the next.
 const GROWTH_MAX: usize = 8;
 
-/// The sorts of calls.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum CallSort {
     Reading,
     Batch,
 }
 
-/// What was learned about a store.
+/// The call sizes that were learned from a store's responses.
 #[derive(Debug)]
 pub(super) struct Sizes {
     reading: CallSize,
     batch: CallSize,
-    /// Rows that have about [`PARENTS_MAX`] parents.
+    /// The number of rows that spans about [`PARENTS_MAX`] parents.
     by_parents: usize,
 }
 
@@ -74,7 +73,7 @@ impl Sizes {
         }
     }
 
-    /// Records that so many rows needed so many groups of calls.
+    /// Adjusts `by_parents` after `rows` rows needed `groups` groups of calls.
     pub(super) fn spread(&mut self, rows: usize, groups: usize) {
         let Some(fitting) = (rows * PARENTS_MAX).checked_div(groups) else { return };
         let rows = if groups > PARENTS_MAX { fitting } else { fitting.max(self.by_parents) };

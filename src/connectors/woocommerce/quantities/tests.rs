@@ -230,7 +230,7 @@ async fn a_reading_says_why_there_is_none() {
     );
     let unmanaged = client.read(&[place("93"), place("94")]).await;
     assert!(matches!(unmanaged, Err(PushError::Suspect(reason)) if reason.contains("not managed")));
-    // As WPC Product Bundles 8.5 shows a bundle: what is set there is ignored without a word.
+    // A bundle as WPC Product Bundles 8.5 shows it. The plugin silently ignores a quantity that is set on a bundle.
     let bundle = r#"[{"id":30,"type":"woosb","manage_stock":true,"stock_quantity":47}]"#;
     let bundle = self::client(&Fake::always(200, bundle).await).read(&[place("30")]).await;
     assert!(matches!(bundle, Err(PushError::Suspect(reason)) if reason.contains("its parts")));

@@ -265,7 +265,7 @@ fn a_supply_source_is_a_place() {
     assert_dead(&of_queue(&endless).understood, "SupplySourceId is longer");
 }
 
-// A quantity that is shown is an answer to what we said, under the SKU that we said it of.
+// A reported quantity is the echo of our own push, under the SKU that we pushed to.
 #[test]
 fn a_quantity_that_is_shown_moves_nothing() {
     let message = sample_json("amazon", "LISTINGS_ITEM_MFN_QUANTITY_CHANGE.json");

@@ -9,10 +9,10 @@ use super::{CallWeight, Priority, QuotaSpec, QuotaUsage, Work};
 
 /// The part of a rate that is used. Services round the rates that they state.
 const RATE_SHARE: f64 = 0.98;
-/// A reserve is this part of a bucket, but no more than so many of the largest calls take.
+/// A reserve is this share of a bucket, capped at the cost of `RESERVE_CALLS` of the largest calls.
 const RESERVE_SHARE: f64 = 0.25;
 const RESERVE_CALLS: f64 = 5.0;
-/// No reserve makes a call wait for more than this part of a bucket. A bucket in use is never full.
+/// Reserves never make a call wait for the bucket to fill beyond this share, because a bucket in use is never full.
 const FULL_SHARE: f64 = 0.9;
 /// The longest wait that is computed for missing tokens.
 const WAIT_MAX: Duration = Duration::from_secs(3_600);
@@ -43,7 +43,8 @@ impl Bucket {
             responses: 0,
             unit_costs: BTreeMap::new(),
         };
-        // The last process has usually left half. The remaining error is then within the reserve.
+        // The previous process has usually left half of the tokens. The error of this estimate then fits within the
+        // reserve.
         let used = if is_inherited { bucket.reserve(Priority::Normal) } else { 0.0 };
         bucket.estimate.tokens = quota.burst - used;
         bucket
@@ -71,7 +72,7 @@ impl Bucket {
         first.map(|(_, tokens)| tokens).sum()
     }
 
-    /// The time until a call of this `cost` leaves its reserve and `more` tokens; `None` if it does now.
+    /// The time until the bucket holds `cost`, `more` and the reserve of this priority; `None` if it does now.
     pub(super) fn wait(&mut self, priority: Priority, cost: f64, more: f64) -> Option<Duration> {
         let full = self.estimate.burst * FULL_SHARE;
         let needed = (cost + more + self.reserve(priority)).min(full).max(cost);
@@ -83,7 +84,8 @@ impl Bucket {
         self.estimate.take(tokens);
     }
 
-    /// Takes over a report. If another response has overtaken it, it may be outdated, and only lowers the estimate.
+    /// Updates the estimate from the usage in a response. A response that another has overtaken may be outdated, so it
+    /// can only lower the estimated tokens.
     pub(super) fn learn(
         &mut self,
         usage: &QuotaUsage,

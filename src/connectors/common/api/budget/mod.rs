@@ -35,7 +35,7 @@ const SALE_AFTER: Duration = Duration::from_secs(240);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The longest wait of a call within [`interactive`].
 const INTERACTIVE_WAIT_MAX: Duration = Duration::from_secs(20);
-/// Full polls that are configured more often than this say that the service's usual limits do not apply.
+/// A shorter interval of full polls in the config means that the service's usual rate limits do not apply.
 const USUAL_POLL_MS_MIN: u64 = 30_000;
 
 /// The rank of a call, highest first.
@@ -98,7 +98,6 @@ fn current() -> Option<Arc<ChannelBudget>> {
     meter::budget().filter(|budget| !budget.is_off.load(Ordering::Relaxed))
 }
 
-/// The budgets of one channel.
 #[derive(Default)]
 pub struct ChannelBudget {
     /// The quotas that were used so far, by route.
@@ -108,7 +107,8 @@ pub struct ChannelBudget {
 }
 
 impl ChannelBudget {
-    /// Follows the settings. If they ask for more than the service usually allows, they alone limit the calls.
+    /// Turns the budget off if the config asks for more than the service usually allows. Only the configured limits
+    /// then apply.
     pub fn configure(&self, channel: &ChannelConfig) {
         let is_raised = channel.rate.per_second > channel.kind.guide.rate.per_second
             || (1..USUAL_POLL_MS_MIN).contains(&channel.poll.every().0);
@@ -222,7 +222,7 @@ pub(super) async fn admit(call: &ApiCall) -> Result<Option<Admission>, Duration>
     }
 }
 
-/// Stands in for the response to a call that was not sent, because the service would refuse it for this long.
+/// A synthetic 429 for a call that was not sent, because the service would refuse it for this long.
 pub(super) fn refusal(wait: Duration) -> HttpResponse {
     let mut headers = HeaderMap::new();
     headers.insert(RETRY_AFTER, hyper::header::HeaderValue::from(wait.as_secs() + 1));

@@ -331,8 +331,7 @@ fn quants_of_one_place_are_added_up() {
     assert_eq!(shown[1..], [ParseResult::Facts(vec![main])]);
 }
 
-// Odoo puts goods on shelves below a location. Taken for outside, they would leave the ledger when they are put away,
-// and be missing from what it has.
+// Odoo stores goods in sublocations. If these counted as outside, goods would leave the ledger when they are put away.
 #[test]
 fn what_lies_within_a_location_belongs_to_it() {
     let shelves = MoveSettings {
@@ -358,8 +357,8 @@ fn what_lies_within_a_location_belongs_to_it() {
     assert!(matches!(moved_between(150, 5, &shelves), ParseResult::Ignored(_)));
 }
 
-// A quantity that is pushed comes back as a stock move. If it counted, the next push would be of what the last
-// one took away, and so on until nothing is left.
+// A pushed quantity comes back as a stock move. If that move counted, each push would lower the stock again and cause
+// another push, until none is left.
 #[test]
 fn a_pushed_quantity_moves_nothing() {
     let sample = sample!("webhook_stock.move");

@@ -19,7 +19,6 @@ pub struct Envelope<'a> {
     /// The message's id, which is the same in retries.
     #[serde(borrow)]
     pub message_id: Cow<'a, str>,
-    /// The topic of the message.
     #[serde(borrow)]
     pub topic_arn: Cow<'a, str>,
     /// The published message.

@@ -344,8 +344,8 @@ fn lines_without_stock_are_left_out_and_not_taken_out() {
     assert!(matches!(said("orders/create", &test), ParseResult::Ignored(_)));
 }
 
-// A reported quantity answers our own push. If it were booked as a movement, it would undo the ledger. Ids are too
-// large for a float, and a quantity may be negative.
+// A reported quantity is the echo of our own push. If it were recorded as a movement, it would undo the ledger. Ids are
+// too large for a float, and a quantity may be negative.
 #[test]
 fn a_quantity_that_is_shown_moves_nothing() {
     let level = |available: Value| {
