@@ -46,7 +46,6 @@ pub(crate) const SERVICES: [Service; 5] = [
     service("walmart", 10, (6.0, 10), 1),
 ];
 
-/// One marketplace.
 pub(crate) struct Shop(SimulatedShop);
 
 /// Opens one marketplace of each kind.

@@ -14,7 +14,6 @@ use crate::Fallible;
 /// The time between two changes of a probe.
 const EVERY: Duration = Duration::from_millis(50);
 
-/// The kind of change that a probe makes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Change {
     /// A webhook to a node that answers once the webhook is committed.

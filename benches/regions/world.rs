@@ -23,7 +23,7 @@ const CONNECTIONS_MAX: usize = 4_000;
 const STEADY_S: usize = 10;
 /// How long commits of the other regions are measured without load.
 const REST: Duration = Duration::from_secs(5);
-/// Timeout for everything that the regions do.
+/// The timeout of each wait for the regions.
 const PATIENCE: Duration = Duration::from_secs(600);
 
 /// The results for one distance.

@@ -1,7 +1,7 @@
 //! Measures an import of new SKUs with its preview, its undo, and the memory of `stock list`, on one node.
 //!
-//! `make bench-import` runs it for 100,000 SKUs and for `SIZE`. The yardstick books the same units by `POST /v1/movements`, which
-//! has no file to read, no preview and no undo.
+//! `make bench-import` runs it for 100,000 SKUs and for `SIZE`. The baseline records the same units by
+//! `POST /v1/movements`, which has no file to read, no preview and no undo.
 
 use std::fmt::Write as _;
 use std::process::Stdio;
@@ -15,7 +15,7 @@ use crate::Fallible;
 /// SKUs of which `stock list` is measured.
 const LISTED_MAX: usize = 100_000;
 
-/// Runs a command. Returns its seconds, and the most MiB that it had.
+/// Runs a command. Returns its duration in seconds, and its peak memory in MiB.
 fn run(node: &Node, words: &[&str]) -> Fallible<(f64, u64)> {
     let (began, mut most) = (Instant::now(), 0);
     let url = format!("http://127.0.0.1:{}", node.ports[1]);

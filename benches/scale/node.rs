@@ -29,7 +29,7 @@ use tokio::time::sleep;
 use crate::{Fallible, year};
 
 const SIZE: u64 = 20_000;
-/// The SKUs of the node whose processor time is the yardstick, and the webhooks of one such measurement.
+/// The SKUs of the node whose processor time is the baseline, and the webhooks of one such measurement.
 const SMALL: u64 = 10_000;
 const BURST: u32 = 20_000;
 const SECRET: &str = "hush_bench_0123456789abcdef";

@@ -1,4 +1,4 @@
-//! The yardstick for webhooks: a server without any guarantee.
+//! The baseline for webhooks: a server without any guarantee.
 
 use std::convert::Infallible;
 

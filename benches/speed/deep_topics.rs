@@ -21,8 +21,6 @@ use tokio::task::JoinSet;
 use crate::workers::{BODY_BYTES, publish, work};
 use crate::{Fallible, ours};
 
-/// The result of a benchmark. A failure is only reported.
-
 const CONNECTIONS: usize = 64;
 /// Workers that acknowledge their messages one by one, and the messages of each.
 const WORKERS: usize = 1_000;

@@ -51,7 +51,6 @@ pub(crate) async fn start(
     Ok(Some((servers, connections)))
 }
 
-/// One connection to one node.
 pub(crate) struct Connection {
     sender: SendRequest<Full<Bytes>>,
     number: usize,

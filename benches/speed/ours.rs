@@ -15,7 +15,6 @@ use tokio::net::TcpStream;
 use crate::Fallible;
 use crate::workers::{BODY_BYTES, Producer, Worker};
 
-/// One connection to one node.
 pub(crate) struct Connection {
     sender: SendRequest<Full<Bytes>>,
     topic: String,

@@ -30,8 +30,6 @@ use testkit::{Cluster, TOKEN};
 use crate::Fallible;
 use crate::orders::{SECRET, asked, store};
 
-/// The result of a benchmark. A failure is only reported.
-
 const CONNECTIONS: usize = 64;
 /// Reservations in a round.
 const HOLDS: usize = 5_000;

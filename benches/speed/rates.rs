@@ -24,8 +24,6 @@ use crate::orders::{SECRET, store};
 use crate::workers::{BODY_BYTES, Producer, Worker, publish, work};
 use crate::{Fallible, bare, etcd, nats, ours, redis};
 
-/// The result of a benchmark. A failure is only reported.
-
 const CONNECTIONS: usize = 64;
 const ROUNDS: u64 = 3;
 const WEBHOOKS: u32 = 45_000;

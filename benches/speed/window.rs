@@ -14,8 +14,6 @@ use testkit::Cluster;
 
 use crate::Fallible;
 
-/// The result of a benchmark. A failure is only reported.
-
 const SKUS: u64 = 10_000;
 const RECEIVED: u64 = 5_000;
 /// Units of each SKU at the start, which are more than can be sold in the time.

@@ -22,7 +22,8 @@ pub const IS_REPLAYING: &str = "this node is upgrading the data of an earlier re
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY: Duration = Duration::from_millis(200);
 
-/// Returns the reason why a node must change nothing outside. A node without a cluster may become a copy.
+/// Fails with the reason if this node must not change external systems: it belongs to a restored copy, or it has no
+/// cluster yet and may become a copy.
 fn allow_effects(state: &State) -> Result<(), &'static str> {
     if state.is_copy() {
         Err(IS_COPY)
@@ -33,7 +34,7 @@ fn allow_effects(state: &State) -> Result<(), &'static str> {
     }
 }
 
-/// Has the calls of this process follow the state of a replica.
+/// Makes the replica's state decide whether this process may change external systems.
 pub fn restrict_effects(replica: &Shared) {
     let replica = Arc::downgrade(replica);
     connectors::api::gate::restrict_effects(Box::new(move || {
@@ -72,7 +73,7 @@ pub async fn name_cluster(cluster: ClusterMember) {
     }
 }
 
-/// Begins `work` once this node may change things outside, unless `stop` comes first.
+/// Starts `work` once this node may change external systems, unless `stop` comes first.
 pub async fn when_active(
     cluster: ClusterMember,
     stop: CancellationToken,

@@ -53,7 +53,8 @@ impl BackupLayers {
         Self { envelope, key, is_compressed: true }
     }
 
-    /// The keys that must open the written file. The backup key would hide a damaged envelope.
+    /// The keys that must open the written file. If it has an envelope, the backup key is left out: that key opens the
+    /// file even if the envelope is damaged.
     pub(super) fn keys_to_verify(&self, keys: BackupKeys) -> BackupKeys {
         if self.envelope.is_some() { BackupKeys { backup: None, ..keys } } else { keys }
     }

@@ -56,7 +56,7 @@ pub const SUFFIX: &str = ".stockraft";
 const UNFINISHED: &str = ".part";
 /// How often the clock is read. It may be set while a backup is awaited.
 const CHECK_INTERVAL: Duration = Duration::from_secs(30);
-/// How long a node waits to learn that it has all committed changes.
+/// Timeout of the read barrier before a backup, which waits until this node has applied all committed changes.
 const CURRENT: Duration = Duration::from_secs(10);
 /// The pause before a failed backup is tried again.
 const RETRY_MS: u64 = 10 * 60 * 1_000;
@@ -81,7 +81,7 @@ pub async fn run(
     let to = &maker.settings.to;
     let work = async {
         let began = clock();
-        // A time that a wrong clock has left would put all backups off until then.
+        // Ignore a time in the future, written under a wrong clock. It would postpone all backups until then.
         let mut last = maker.last_done().filter(|last| *last <= began);
         metrics.made_at(last);
         let mut is_requested = std::mem::take(&mut metrics.progress().is_requested);
@@ -164,7 +164,8 @@ impl Drop for Scratch {
 impl Maker {
     /// Makes one backup. Returns the last log index in it.
     async fn make(&self, now: u64) -> Result<u64, String> {
-        // An old copy under a new name would be the one that a restore takes, and would push a better one out.
+        // Catch up first. A stale backup would get the newest name, so a restore would choose it, and retention would
+        // delete a better one.
         let current = self.member.raft.barrier(CURRENT).await;
         current.map_err(|error| {
             format!("this node may lack committed changes, and makes no stale backup: {error}")
@@ -230,7 +231,8 @@ impl Maker {
         })
     }
 
-    /// Keeps the backups that retention covers. A name that a wrong clock has left would count as the newest for years.
+    /// Selects the backups that retention covers: this node's, except those dated in the future. Such a backup, made
+    /// under a wrong clock, would count as the newest for years.
     fn own(&self, mut all: Vec<BackupName>, now: u64) -> Vec<BackupName> {
         all.retain(|backup| backup.node == self.node && !backup.is_later_than(now));
         all

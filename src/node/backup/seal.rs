@@ -98,7 +98,7 @@ pub(super) struct Opener<R> {
     from: R,
     key: LessSafeKey,
     number: u64,
-    /// The next piece, still encrypted. It is empty after the last one.
+    /// The next chunk, still encrypted. It is empty after the last one.
     next: Vec<u8>,
     chunk: io::Cursor<Vec<u8>>,
 }
@@ -184,7 +184,7 @@ mod tests {
         }
     }
 
-    // A file that was cut at the end of a piece looks complete.
+    // A file that was truncated at the end of a chunk looks complete.
     #[test]
     fn another_key_and_any_damage_are_errors() {
         let good = sealed(&vec![7; 2 * CHUNK_BYTES + 5]);

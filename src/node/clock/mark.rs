@@ -42,7 +42,8 @@ impl ClockMark {
         cluster::durable::write_private(file, &serde_json::to_vec(&[self, self])?)
     }
 
-    /// The mark for a later moment, as far as the uptime tells.
+    /// Advances the mark by the uptime that has passed. After a reboot that time is unknown, and `lacks_downtime` is
+    /// set.
     pub(super) fn at(&self, uptime: Option<Uptime>) -> Self {
         let both = self.uptime.as_ref().zip(uptime.as_ref());
         let same_boot = both.filter(|(then, now)| then.boot_id == now.boot_id);

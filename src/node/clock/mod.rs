@@ -87,7 +87,7 @@ impl ClockWatch {
         Arc::new(this)
     }
 
-    /// The jump that waits for a person, if there is one.
+    /// The jump that waits for a person's confirmation, if there is one.
     #[must_use]
     pub fn doubted(&self) -> Option<ClockJump> {
         clock::read()
@@ -105,7 +105,7 @@ impl ClockWatch {
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
             let (this, raft) = (Arc::clone(&self), cluster.raft.clone());
-            // A node without data has nothing to lose, and its first time is no better than the next.
+            // A node without data follows any jump: it has nothing to lose, and no reason to prefer its earlier time.
             let is_empty = raft.status().role == Role::Uninitialised
                 && cluster.read_state(|state| state.data().now == 0);
             let is_safe = move |jump: ClockJump| {
@@ -113,7 +113,8 @@ impl ClockWatch {
             };
             // After a failure of either step, the next round tries again.
             let _ = tokio::task::spawn_blocking(move || this.check_clock(is_safe)).await;
-            // The leader's other tasks wait for the clock, which would reach their deadlines too late.
+            // Cluster time is ahead of the clock, so tick here. The leader's other tasks wait by the clock, and would
+            // reach their deadlines too late.
             if cluster.status().role == Role::Leader
                 && cluster.read_state(|state| state.data().now) > clock::now_ms() + STEP_MS_MAX
             {

@@ -2,7 +2,6 @@
 
 use serde::Deserialize;
 
-/// The settings of the console.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ConsoleConfig {

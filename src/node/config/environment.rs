@@ -24,7 +24,7 @@ pub fn responses_dir() -> Option<String> {
     if cfg!(debug_assertions) { std::env::var("STOCKRAFT_ANSWERS_DIR").ok() } else { None }
 }
 
-/// The bug that a test plants. What is built without debug assertions, as a release is, does not ask.
+/// The bug that a test plants. A build without debug assertions, such as a release, never reads this variable.
 #[must_use]
 pub fn planted_bug() -> Option<String> {
     if cfg!(debug_assertions) { std::env::var("STOCKRAFT_PLANTED_BUG").ok() } else { None }

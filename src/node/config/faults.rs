@@ -10,7 +10,6 @@ use serde::de::DeserializeOwned;
 /// Most errors that are reported. A file with more is probably not a config.
 const ERRORS_MAX: usize = 50;
 
-/// One error in a config file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError {
     /// The line, counted from 1, if it is known.

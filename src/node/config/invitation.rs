@@ -16,7 +16,7 @@ pub struct Invitation {
     pub node: String,
     /// The certificate of the cluster's authority as DER; empty in a cluster without TLS.
     pub authority: Vec<u8>,
-    /// Its end, in milliseconds since 1970.
+    /// When the token expires, in milliseconds since the Unix epoch.
     pub ends: u64,
     /// Random hexadecimal digits.
     pub secret: String,

@@ -73,7 +73,6 @@ const _: () = assert!(
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// This node's identity.
     pub node: NodeIdentity,
     /// The addresses of its listeners.
     #[serde(default)]
@@ -87,13 +86,12 @@ pub struct Config {
     pub admin_tls: Option<ListenerTlsConfig>,
     /// TLS for the public listener.
     pub public_tls: Option<ListenerTlsConfig>,
-    /// The trust of outgoing calls.
+    /// The CAs that outgoing calls trust, and the hosts that they may call without TLS.
     #[serde(default)]
     pub outgoing: OutgoingConfig,
     /// Access to the admin listener.
     #[serde(default)]
     pub admin: AdminConfig,
-    /// The settings of the console.
     #[serde(default)]
     pub console: ConsoleConfig,
     /// Mail and chat messages about the things that wait for a person.
@@ -102,7 +100,6 @@ pub struct Config {
     /// How webhooks are accepted.
     #[serde(default)]
     pub ingest: IngestConfig,
-    /// Settings of Raft.
     #[serde(default)]
     pub raft: RaftConfig,
     /// When this node reports that it is ready.
@@ -134,7 +131,7 @@ pub struct Config {
     /// HTTP endpoints that messages are pushed to.
     #[serde(default, rename = "endpoint")]
     pub endpoints: Vec<EndpointConfig>,
-    /// What the file says, to find out later what changed in it.
+    /// Hashes of the file's settings, from which a reload learns what has changed.
     #[serde(skip)]
     pub written: WrittenSettings,
     /// The settings that come from the cluster, and not from the file.
@@ -196,15 +193,12 @@ impl Default for Ledger {
     }
 }
 
-/// This node's identity.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeIdentity {
     /// Unique in the cluster, never reused.
     pub id: u64,
-    /// The name of the region where it runs.
     pub region: String,
-    /// The directory for its data.
     pub data_dir: PathBuf,
     /// The cluster's name. A data directory of another cluster is refused.
     #[serde(default = "default_cluster")]
@@ -261,15 +255,11 @@ pub struct AdminConfig {
     pub tokens: Vec<AdminToken>,
 }
 
-/// One admin token.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdminToken {
-    /// A name for the token.
     pub name: String,
-    /// The token itself.
     pub secret: Secret,
-    /// The allowed operations.
     pub scopes: Vec<Scope>,
 }
 
@@ -597,7 +587,8 @@ impl Config {
         notes.into_iter().collect()
     }
 
-    /// Adds the channels that the cluster keeps. One of the file goes before one of the same name.
+    /// Adds the channels that are stored in the cluster. A channel of the file takes precedence over one of the same
+    /// name.
     #[must_use]
     pub fn with_connected(mut self, connected: &[ChannelConfig]) -> Self {
         for channel in connected {

@@ -12,11 +12,9 @@ pub const LOG_FILTER: &str = "warn,stockraft=info,openraft=error";
 pub struct LogConfig {
     /// Levels by module, as `tracing` reads them.
     pub filter: String,
-    /// The format of a line.
     pub format: LogFormat,
 }
 
-/// The format of a line in the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LogFormat {

@@ -43,7 +43,6 @@ pub struct MailConfig {
     security: Option<MailSecurity>,
     /// A PEM file with an authority that is trusted besides the public ones.
     pub ca: Option<PathBuf>,
-    /// The sender's address.
     pub from: String,
     /// The addresses that get each message.
     pub to: Vec<String>,
@@ -83,13 +82,10 @@ pub struct ChatConfig {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ChatKind {
-    /// Slack.
     Slack,
-    /// Mattermost.
     Mattermost,
     /// A workflow of Microsoft Teams.
     Teams,
-    /// Discord.
     Discord,
 }
 
@@ -115,7 +111,7 @@ impl NotifyConfig {
         if let Some(mail) = &mut self.mail {
             mail.check(path, private, &mut |reason| error("mail", format!("notify.mail.{reason}")));
         }
-        // Half of the places are for recipients that the config of another node still names.
+        // Half of the limit is reserved for recipients that the config of another node still names.
         if self.chats.len() >= RECIPIENTS_MAX / 2 {
             error("chat", format!("notify.chat: fewer than {} chats", RECIPIENTS_MAX / 2));
         }

@@ -55,7 +55,6 @@ fn all() -> String {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TopicConfig {
-    /// The topic's name.
     pub name: String,
     /// See [`TopicSettings::attempts`]. The following keys also correspond to [`TopicSettings`].
     pub attempts: Option<u32>,
@@ -92,13 +91,11 @@ fn maybe_zero<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<Millis
     Millis::or_zero(from).map(Some)
 }
 
-/// Leases in a time.
+/// A rate limit: `count` leases in each period `per`.
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LeaseRate {
-    /// The number of leases.
     pub count: u32,
-    /// The time.
     pub per: Millis,
 }
 

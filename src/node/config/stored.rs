@@ -27,7 +27,6 @@ pub struct StoredSettings {
     pub errors: BTreeMap<String, String>,
 }
 
-/// The name of a setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SettingName<'a> {
     /// `mail`
@@ -45,7 +44,6 @@ pub enum SettingName<'a> {
 }
 
 impl<'a> SettingName<'a> {
-    /// Reads a name.
     pub fn parse(name: &'a str) -> Result<Self, String> {
         match (name, name.split_once('.')) {
             ("mail", _) => Ok(Self::Mail),

@@ -1,4 +1,4 @@
-//! The certificates of a node's listeners, and the trust of its outgoing calls.
+//! The certificates of a node's listeners, and the CAs that its outgoing calls trust.
 
 use std::path::{Path, PathBuf};
 

@@ -30,7 +30,6 @@ pub enum SettingScope {
 }
 
 impl SettingScope {
-    /// The scope of a key.
     #[must_use]
     pub fn of(key: &str) -> Self {
         let section = key.split('.').next().unwrap_or_default();

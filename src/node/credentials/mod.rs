@@ -30,7 +30,6 @@ use types::errors;
 /// Seals and opens credentials. Cheap to clone.
 #[derive(Clone)]
 pub struct Vault {
-    /// This node's keys.
     pub keys: Arc<ClusterKeys>,
     member: ClusterMember,
     tokens: Arc<Mutex<Vec<Weak<StoredTokens>>>>,
@@ -90,7 +89,6 @@ pub fn all_sealed(data: &Data) -> impl Iterator<Item = (Vec<u8>, &Sealed)> {
 }
 
 impl Vault {
-    /// The vault of a member.
     #[must_use]
     pub fn new(keys: Arc<ClusterKeys>, member: ClusterMember) -> Self {
         Self { keys, member, tokens: Arc::default() }

@@ -71,7 +71,8 @@ impl TokenStore for StoredTokens {
             channel: self.id.0.clone(),
             event: ConnectionEvent::Tokens(self.id.1, sealed),
         };
-        // The former token is of no use any more. So this goes on, even if the client that asked is stopped.
+        // The former token is no longer valid. So the commit runs in its own task, and continues if the caller is
+        // cancelled.
         let committed = tokio::spawn(async move {
             let is_these = |issued_tokens: &IssuedTokens| *issued_tokens == tokens;
             while own.lock().as_ref().is_some_and(is_these) {

@@ -282,7 +282,7 @@ impl<A: ClusterView, S: RecordStore> Escrow<A, S> {
         let held = matches!(what, QuotaEventKind::Held(_));
         let id = what.id().map(ToString::to_string).unwrap_or_default();
         let Ok(event) = self.put(journal, at, requester, what) else {
-            // The disk takes nothing, but the cluster may still answer.
+            // The inbox accepts no writes, but the cluster may still handle the request.
             return Begun::Ready(LocalResponse::Elsewhere);
         };
         let sooner = journal.record(&id, reservation.clone(), Instant::now());
@@ -388,7 +388,7 @@ impl<A: ClusterView, S: RecordStore> Escrow<A, S> {
             let expired = matches!(what, QuotaEventKind::Expired(_));
             let about = what.id().and_then(|id| Some((id.to_string(), journal.held(id)?.clone())));
             if self.put(&mut journal, at, Requester::default(), what.clone()).is_err() {
-                // The inbox takes nothing now, so it stays due.
+                // The inbox accepts no writes now, so the work stays due.
                 return Some(now + PAUSE);
             }
             if expired && let Some((id, mut reservation)) = about {

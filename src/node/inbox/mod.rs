@@ -92,7 +92,6 @@ pub enum InboxError {
     Stopping,
 }
 
-/// The limits of an inbox.
 #[derive(Clone, Copy, Debug)]
 pub struct InboxLimits {
     /// Most bytes that may wait for their commit.

@@ -14,13 +14,11 @@ pub trait RecordStore: Clone + Send + Sync + 'static {
     /// and the process must end.
     fn make_durable(&self) -> Result<(), DbError>;
 
-    /// The value of a key.
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, DbError>;
 
     /// Records in the order of their keys, from `from` up to but without `to`.
     fn range(&self, from: &[u8], to: &[u8]) -> impl Iterator<Item = Result<KeyValue, DbError>>;
 
-    /// Free bytes on the disk.
     fn free_bytes(&self) -> u64;
 
     /// An error that says that stored data is damaged.

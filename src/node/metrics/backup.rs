@@ -46,7 +46,6 @@ impl Backups {
         self.progress().due_at = time;
     }
 
-    /// Records a failure.
     pub fn failed(&self, now: u64, reason: String) {
         self.failures.inc();
         self.failing.set(1);

@@ -17,7 +17,6 @@ pub enum StoreKind {
     Snapshot,
 }
 
-/// The known damage.
 #[derive(Clone, Debug, Default)]
 pub struct DamageReport {
     /// The stores that are damaged now, each with the reason.

@@ -27,9 +27,7 @@ struct OfKind {
 /// The labels of the gauge of conditions.
 #[derive(Clone, Debug, Default, Hash, PartialEq, Eq, EncodeLabelSet)]
 pub struct ConditionLabels {
-    /// The name of the code.
     pub code: String,
-    /// The name of its severity.
     pub severity: String,
     /// True for those that are snoozed or dismissed.
     pub hidden: bool,
@@ -47,7 +45,7 @@ type Count = Gauge<u64, AtomicU64>;
 
 /// How long a slow sync, and a webhook with a wrong signature, count as recent.
 const RECENT: Duration = Duration::from_secs(600);
-/// The newest sync has one in so many parts of the average.
+/// The newest sync has a weight of 1/n in the moving average.
 const SYNC_WEIGHT: u32 = 16;
 
 /// The recent syncs of one store.
@@ -101,7 +99,8 @@ impl Fitness {
         syncs
     }
 
-    /// The longest of some time over all stores. It gets the syncs of a store, and the time since the newest began.
+    /// The maximum of `time` over all stores. `time` gets a store's sync times, and the time since its newest sync
+    /// began.
     fn longest(&self, time: fn(SyncTimes, Duration) -> Option<Duration>) -> Duration {
         let stores = self.stores.lock();
         let all = stores.iter().map(|store| *store.0.lock());

@@ -56,7 +56,6 @@ use process::ProcessMetrics;
 use registry::MetricRegistry;
 pub use webhook_delays::{Punctuality, WebhookPath, WebhookReport};
 
-/// A channel as a label.
 #[derive(Clone, Debug, Default, Hash, PartialEq, Eq, EncodeLabelSet)]
 pub struct OfChannel {
     channel: String,
@@ -118,7 +117,6 @@ pub struct NodeMetrics {
     pub duplicates: Counter,
     /// Movements of the ledger.
     pub movements: Counter,
-    /// Dead letters.
     pub dead: Counter,
     /// Confirmed pushes, by channel.
     pub pushed: Family<OfChannel, Counter>,
@@ -162,7 +160,6 @@ pub struct NodeMetrics {
     held: LedgerMetrics,
     /// Reservations granted from this node's quotas.
     pub escrow: EscrowMetrics,
-    /// Scheduled backups of this node.
     pub backup: Backups,
     /// The leader, and the reachable members.
     pub members: MemberMetrics,
@@ -205,7 +202,6 @@ pub struct PollRate {
     pub is_cut_off: bool,
 }
 
-/// The state of a channel's circuit breaker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BreakerState {
     /// Calls are allowed.
@@ -290,7 +286,6 @@ pub struct WrongQuantityTimes {
 }
 
 impl NodeMetrics {
-    /// Creates metrics with nothing measured yet.
     #[must_use]
     pub fn new() -> Self {
         let mut registry = MetricRegistry::new();
@@ -661,7 +656,6 @@ fn name_of(class: Class) -> &'static str {
     Class::ALL.iter().find(|(candidate, _)| *candidate == class).map_or("", |(_, name)| name)
 }
 
-/// A channel's label.
 #[must_use]
 pub fn of(channel: &str) -> OfChannel {
     OfChannel { channel: channel.into() }

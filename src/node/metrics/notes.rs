@@ -128,7 +128,6 @@ pub enum StuckCause {
 /// The state of one part of the work.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Note {
-    /// Its meaning.
     pub kind: NoteKind,
     /// The service's own text, without secrets. It may be empty.
     pub text: String,
@@ -184,7 +183,6 @@ struct ChannelNotes {
     listings: BTreeMap<String, ListingNote>,
 }
 
-/// The notes of all channels.
 #[derive(Default)]
 pub struct Notes(Mutex<BTreeMap<String, ChannelNotes>>);
 
@@ -212,7 +210,6 @@ impl Notes {
         }
     }
 
-    /// Sets the note about a listing.
     pub fn set_listing(&self, channel: &str, listing: &str, note: Option<ListingNote>) {
         let mut all = self.0.lock();
         if let Some(note) = note {
@@ -225,7 +222,6 @@ impl Notes {
         }
     }
 
-    /// Sets a channel's default place.
     pub fn set_default_place(&self, channel: &str, place: DefaultPlace) {
         self.0.lock().entry(channel.into()).or_default().default_place = place;
     }

@@ -1,4 +1,5 @@
-//! This node's pushes to channels that show quantities late. Audits and alerts tell that delay from a failure by them.
+//! This node's pushes to channels that show quantities late. Audits and alerts use them to tell that delay from a
+//! failure.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;

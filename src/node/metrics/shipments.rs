@@ -1,4 +1,4 @@
-//! The shipments that this node's polls have found lately. The pusher tells a shipment from a cancellation by them.
+//! The shipments that this node's polls have found lately. The pusher uses them to tell a shipment from a cancellation.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

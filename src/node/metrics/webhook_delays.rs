@@ -37,7 +37,7 @@ pub enum Punctuality {
     Late,
 }
 
-/// The state of the way from a channel to the nodes.
+/// Whether a channel's webhooks can reach a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum WebhookPath {
     /// No obstacle is known.
@@ -60,7 +60,7 @@ pub struct WebhookReport {
     pub last_received_ms: Option<Millis>,
     /// Authentic webhooks that could not be read, repetitions included.
     pub unreadable: u64,
-    /// The state of their way to the nodes.
+    /// Whether the webhooks can reach a node.
     pub path: WebhookPath,
     /// True if a poll lately found a sale whose webhook did not follow in time.
     pub has_missed_sale: bool,
@@ -144,7 +144,7 @@ impl WebhookDelays {
         }
     }
 
-    /// Sets the state of a channel's way to the nodes.
+    /// Records whether a channel's webhooks can reach a node.
     pub fn set_path(&self, channel: &str, path: WebhookPath) {
         if let Some(channel) = self.0.lock().get_mut(channel) {
             channel.path = path;

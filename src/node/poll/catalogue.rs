@@ -42,11 +42,11 @@ const PAUSE: Duration = Duration::from_secs(2);
 const PAUSE_MAX: Duration = Duration::from_secs(4_096);
 /// The longest pause before a reading that has skipped parts is repeated.
 const REPEAT_MAX: Duration = Duration::from_secs(86_400);
-/// How long a call gives way to sales at the most, so that a channel that takes no pushes is still read.
+/// The longest time that a call yields to sales, so that a channel that accepts no pushes is still read.
 const GIVES_WAY: Duration = Duration::from_secs(10);
 /// The least time between two fetches of one product, if its kind has `rests_after_look_up`.
 const FETCHED_REST: Duration = Duration::from_secs(20);
-/// These calls take one of so many that the channel allows in a second.
+/// Catalogue calls use 1/n of the calls per second that the channel allows.
 const RATE_PARTS: u32 = 4;
 
 /// A reading of the whole catalogue.
@@ -69,7 +69,6 @@ struct Reading {
     tap: Option<ListTap>,
 }
 
-/// The progress of the work.
 struct Progress<'a> {
     audit: &'a ListRequests,
     /// When this turn began.
@@ -105,7 +104,7 @@ fn backoff(failures: u32) -> Duration {
     Backoff::new(PAUSE, PAUSE_MAX).delay(failures.saturating_sub(1))
 }
 
-/// Leaves out the listings that the state has just so, and divides the others into facts.
+/// Drops the listings that the state already has unchanged, and divides the others into batches, one for each fact.
 pub(super) fn news(state: &State, channel: &str, products: Vec<Product>) -> Vec<Vec<Product>> {
     let data = state.data();
     let (mut facts, mut room) = (Vec::<Vec<Product>>::new(), 0);
@@ -226,7 +225,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         } else {
             return false;
         }
-        // A slow shop rests as long as it has worked.
+        // The pause after a call also covers the time that the call took, to spare a slow shop.
         let interval = Duration::from_millis(1_000_000 / allowed.rate_milli.max(1));
         // While a channel is being connected, nothing else calls it.
         let is_alone = self.stage() == Stage::Catalogue;
@@ -279,7 +278,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             Some(tap) => tap.read(request).await,
             None => request.await,
         };
-        // A requested audit must see a difference to report it, and repairs it seconds later. A scheduled one takes minutes.
+        // Do not compare for a requested audit: it must see a difference to report it, and repairs it seconds later. A
+        // scheduled audit takes minutes, so the repair does not wait for it.
         if let Ok(Some(page)) = &page
             && reading.tap.as_ref().is_none_or(|tap| matches!(tap.priority, Priority::Spare))
         {
@@ -454,7 +454,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 if !self.cluster.read_state(|state| state.data().audits.of(name).is_requested()) {
                     self.compare_quantities(&baseline, std::slice::from_ref(&product)).await;
                 }
-                // Otherwise two listings that their product leaves out would have each other fetched without end.
+                // Only a fetch by the product's own id counts as complete. Otherwise two listings that their product
+                // omits would trigger fetches of each other forever.
                 let is_whole = product.is_whole && product.id.as_deref() == Some(id);
                 Some(CatalogueFact::Fetched(Product { is_whole, ..product }))
             }

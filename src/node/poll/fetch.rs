@@ -114,7 +114,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             return Ok(());
         }
         self.metrics.fetched.get_or_create(&metrics::of(&self.channel.name)).inc();
-        // A webhook that is sent before its change is committed may have the former order fetched.
+        // A webhook may come before its change is committed, so the first fetch may return the old order. Fetch it
+        // twice.
         if tried.fetched.replace(requested) != Some(requested)
             && self.channel.meaning.erp.has_early_webhooks
         {

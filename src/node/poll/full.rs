@@ -212,8 +212,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         })
     }
 
-    /// If units are missing that no order explains, records that all orders are in that the channel listed when the
-    /// poll began.
+    /// If units are missing that no order explains, records that the state has all orders that the channel listed when
+    /// the poll began.
     async fn record_poll_end(&self, round: &PollRound) -> Result<(), AcceptError> {
         let name = self.channel.name.as_str();
         if !self.cluster.read_state(|state| state.has_uncertainty(name)) || self.is_outdated() {

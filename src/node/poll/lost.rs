@@ -11,11 +11,11 @@ use super::{CHECK_INTERVAL, Poller, RETRY_DELAY, RETRY_DELAY_MAX};
 use crate::inbox::RecordStore;
 use crate::replica::cluster_view::ClusterView;
 
-/// A webhook may have come this long after the change that it told.
+/// The longest delay between a change and its webhook.
 const WEBHOOK_DELAY_MS: u64 = HOUR_MS;
 
 struct LostPoll {
-    /// The earliest change that a lost webhook may have told.
+    /// The time of the earliest change that a lost webhook may have reported.
     from: u64,
     /// `None` until the channel may be polled.
     round: Option<PollRound>,

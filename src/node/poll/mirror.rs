@@ -82,7 +82,8 @@ fn by_sku(data: &Data, channel: &str, levels: &[ManagedLevel]) -> (BTreeMap<Stri
     (sums, u64::try_from(unlinked.len()).unwrap_or(u64::MAX))
 }
 
-/// The levels that change the ledger. A shop that sells from the mirror alone needs a first count also of 0.
+/// The levels that change the ledger. If a shop sells only from the mirror, its uncounted SKUs are included even with 0
+/// units, as their first count.
 fn news(data: &Data, location: &str, free: &BTreeMap<String, i64>) -> Vec<MirroredLevel> {
     let mut shops: Vec<_> = data.shops_at(location).collect();
     shops.retain(|shop| {

@@ -114,7 +114,6 @@ pub struct Poller<A, S = Db> {
     pub reader: Option<Box<dyn QuantityApi>>,
     /// The setting and the counts of the surveys, which use `reader` too.
     pub surveys: survey::Surveys,
-    /// The id of this node.
     pub node: u64,
     /// The cluster, which knows the orders to fetch and the channel's home.
     pub cluster: A,
@@ -122,7 +121,6 @@ pub struct Poller<A, S = Db> {
     pub intake: Intake<S>,
     /// This node's clock.
     pub clock: Clock,
-    /// The node's metrics.
     pub metrics: Arc<NodeMetrics>,
 }
 
@@ -372,7 +370,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     }
 }
 
-/// Returns true if it only says that orders changed.
+/// Returns true if the result only reports that orders changed, without their content.
 fn is_named(parse_result: &ParseResult) -> bool {
     let is_named = |fact: &Fact| matches!(fact, Fact::Reload { .. });
     matches!(parse_result, ParseResult::Facts(facts) if facts.iter().any(is_named))

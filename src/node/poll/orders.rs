@@ -21,7 +21,7 @@ use crate::inbox::RecordStore;
 use crate::metrics::notes::{ChannelWork, NoteKind};
 use crate::replica::cluster_view::ClusterView;
 
-/// How long a node that does not poll goes by what it knows of a channel at the least.
+/// The shortest time between two preparations of the client on a node that does not poll.
 const PREPARED: Duration = Duration::from_secs(60);
 
 struct OrderPolls {
@@ -200,7 +200,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 self.note(ChannelWork::Locations, locations);
                 None
             }
-            // The first is a fault of this node, and the second has a condition of its own.
+            // `Later` is an error of this node, not of the channel. `Restored` has a condition of its own.
             Err(PollPause::Later(_) | PollPause::Restored) => return,
             Err(PollPause::Endless(reason)) => return self.record_pages(Some(reason)),
             Err(PollPause::Api(error))

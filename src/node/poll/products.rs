@@ -43,9 +43,10 @@ const WIDE_EVERY_MS: Millis = 10 * 60_000;
 /// How long after a deletion its successor is searched for, and the least time between two searches.
 const SEARCH_FOR_MS: Millis = 15 * 60_000;
 const SEARCH_REST: Duration = Duration::from_secs(300);
-/// A search that reads the whole catalogue rests once more for each so many listings.
+/// A search that reads the whole catalogue adds one `SEARCH_REST` to its pause for every this many listings.
 const LISTINGS_A_REST: u64 = 1_000;
-/// A poll has so many products fetched, or one for each [`LISTINGS_A_FETCH`]. Beyond that, a whole reading costs less.
+/// A poll fetches up to this many products, or one for each [`LISTINGS_A_FETCH`] listings. Beyond that, reading the
+/// whole catalogue costs less.
 const FETCHES_MAX: u64 = 20;
 const LISTINGS_A_FETCH: u64 = 200;
 
@@ -55,7 +56,7 @@ struct ProductPolls {
     round: Option<PollRound>,
     /// The products that it wants fetched, each with a hash of the reason.
     outdated: BTreeMap<String, Key>,
-    /// Those of earlier polls on one day. A fetch that settles nothing is not repeated with each sale.
+    /// A day, and the products that polls fetched on it. A fetch that resolves nothing is not repeated at each sale.
     fetched: (u64, BTreeMap<String, Key>),
     /// When the next page is requested.
     due: Instant,
@@ -74,7 +75,7 @@ struct ProductPolls {
 }
 
 impl ProductPolls {
-    /// Schedules the first poll after changes that are known up to `age` ago.
+    /// Schedules the first poll. `age` is the time since the changes were last read.
     fn new(every: Duration, age: Duration) -> Self {
         Self {
             round: None,
@@ -298,7 +299,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let mut round =
             polls.round.take().unwrap_or_else(|| self.begin_product_poll(polls, catalogue));
         let outcome = self.keep_changed_products(polls, &mut round).await;
-        // A slow shop rests as long as it has worked.
+        // Pause at least as long as the call took, to spare a slow shop.
         let rest = self.allowed_calls().interval_min().max(requested_at.elapsed());
         let pause = match outcome {
             Ok(Some(wait)) => wait.max(rest).max(polls.round.insert(round).pause()),

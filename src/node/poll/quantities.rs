@@ -46,7 +46,8 @@ struct Differences {
     unreported: Vec<(Id, Class)>,
 }
 
-/// Returns true if a listing may have an edit or a first count, whose fate depends on a report.
+/// Returns true if a listing has an unexplained change that may be accepted as an edit or as a first count. The state
+/// decides that by the channel's report of the quantity, so one is sent even if the quantity is as expected.
 fn awaits_report(state: &State, channel: &str, name: &str, listing: &Listing) -> bool {
     let data = state.data();
     listing.discrepancy.unexplained().edits().next().is_some()
@@ -122,7 +123,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             places => places,
         };
         let has_changed = listings.iter().all(|(_, listing)| listing.known_at() < version);
-        // A sum that includes an unlinked location always differs, so only its time is news.
+        // A sum that includes an unlinked location always differs, so compare it only if its time shows a change.
         let differs = (places <= listings.len() || has_changed)
             && !self.is_echo(baseline, &listings, quantity);
         let is_change = baseline.call == ProductCall::Changes

@@ -27,14 +27,14 @@ use crate::inbox::RecordStore;
 use crate::metrics::{PollRate, Punctuality, WebhookPath, WebhookReport};
 use crate::replica::cluster_view::ClusterView;
 
-/// Quick polls keep an idle shop busy for one part in this many of the time.
+/// Quick polls keep an idle shop busy for at most 1/n of the time.
 const IDLE_PARTS: u32 = 10;
 /// The same for a shop that had a change within [`SELLS_FOR`].
 const SELLING_PARTS: u32 = 4;
 const SELLS_FOR: Duration = Duration::from_secs(300);
 /// Polls of which the fastest says how fast the shop is. One slow answer says little.
 const TIMED_MAX: usize = 3;
-/// Quick polls make one call for this many that `rate.per_second` allows.
+/// Quick polls use 1/n of the calls that `rate.per_second` allows.
 const RATE_PARTS: u64 = 4;
 /// The same for `rate.per_day`.
 const DAY_PARTS: u64 = 10;
@@ -48,7 +48,7 @@ const WITH_EVENTS: Duration = Duration::from_secs(60);
 /// The least overlap of a full poll that the state asks for, if the kind lists changes at once.
 const SHORT_OVERLAP_MS: Millis = 30 * SECOND_MS;
 
-/// The usual time between quick polls of a kind; `None` if it has no cheap question.
+/// The default time between quick polls of a kind; `None` if it has no cheap request for recent changes.
 fn default_interval(kind: ChannelKind) -> Option<Duration> {
     match kind.polls.quick {
         QuickPolling::Every(interval) => Some(interval),
@@ -60,7 +60,7 @@ fn default_interval(kind: ChannelKind) -> Option<Duration> {
 fn quick_interval(channel: &ChannelConfig, has_polls_only: bool) -> Option<Duration> {
     let is_scarce = has_polls_only && channel.kind.polls.quick != QuickPolling::Never;
     let default_interval = default_interval(channel.kind).or(is_scarce.then_some(SCARCE));
-    // Whoever sets `poll.every` has chosen how often the channel is asked.
+    // An explicit `poll.every` decides how often the channel is polled, so it turns the default quick polls off.
     let default_interval = if channel.poll.every.is_none() { default_interval } else { None };
     channel
         .poll

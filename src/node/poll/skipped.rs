@@ -6,7 +6,8 @@ use state::State;
 use state::links::catalogue::{CatalogueItem, Product, Tracking};
 use state::links::names::ItemId;
 
-/// Most parts in a row that are skipped: if the service refuses each by itself, and otherwise. Then the whole list is at fault.
+/// The most parts in a row that are skipped: this many if the service refuses each one, `FAILED_IN_A_ROW_MAX` after
+/// other errors. Beyond that, the whole list counts as failed.
 const REFUSED_IN_A_ROW_MAX: u32 = 24;
 const FAILED_IN_A_ROW_MAX: u32 = 2;
 /// Parts that a note names.

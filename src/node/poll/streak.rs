@@ -48,7 +48,7 @@ impl FailureStreak {
 }
 
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
-    /// Returns true if the channel is cut off. One failure confirms the finding of an earlier poller.
+    /// Returns true if the channel is cut off. If the state already marks it as cut off, one failure is enough.
     pub(super) fn is_cut_off(&self, streak: &FailureStreak) -> bool {
         let Some((_, since)) = streak.first else { return false };
         let name = self.channel.name.as_str();

@@ -1,4 +1,4 @@
-//! Keeps a channel's subscriptions in order, and announces the end of its credentials.
+//! Keeps a channel's subscriptions in order, and warns before its credentials expire.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -24,12 +24,12 @@ const EVERY: Duration = Duration::from_secs(300);
 const PAUSE: Duration = Duration::from_secs(2);
 /// Failures in a row after which a person is told.
 const FAILURES_MAX: u32 = 3;
-/// How long before its end a credential is announced.
+/// How long before a credential expires the warning begins.
 const ANNOUNCED_MS: u64 = 14 * DAY_MS;
 /// The same for a version of an API. A new release must be installed by then.
 const RETIREMENT_ANNOUNCED_MS: u64 = 90 * DAY_MS;
 
-/// The end of a credential that ends soon, or has ended.
+/// The expiry time of a credential that expires soon, or has expired.
 #[must_use]
 pub fn announced_end(channel: &ChannelConfig, now: u64) -> Option<u64> {
     channel.credential_ends.map(|ends| ends.0).filter(|ends| *ends <= now + ANNOUNCED_MS)
@@ -41,7 +41,7 @@ pub fn announced_retirement(channel: &ChannelConfig, now: u64) -> Option<(&str, 
     channel.api_retirement().filter(|(_, at)| *at <= now + RETIREMENT_ANNOUNCED_MS)
 }
 
-/// The notice about the end of a credential.
+/// The notice that a credential expires.
 fn ending(channel: &ChannelConfig, now: u64) -> Option<String> {
     let ends = announced_end(channel, now)?;
     let fix = if channel.is_connected {
@@ -57,7 +57,7 @@ fn ending(channel: &ChannelConfig, now: u64) -> Option<String> {
 }
 
 struct Upkeep {
-    /// False if only the end of a credential is announced.
+    /// False if the job only warns of expiring credentials.
     subscribes: bool,
     every: Duration,
     due: Instant,
@@ -129,7 +129,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         }
     }
 
-    /// Has the subscriptions at the address in use, and at no former one. Returns false if that must be tried again.
+    /// Subscribes at the current address, and unsubscribes at all former ones. Returns false if that must be retried.
     async fn follow_route(&self, watch: ChannelWatch, failures: u32) -> bool {
         let Some(configured) = self.channel.webhook_url.as_deref() else {
             return self.check_subscriptions(&self.channel, &watch, failures).await;

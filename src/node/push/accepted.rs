@@ -36,7 +36,8 @@ const READ_INTERVAL_MAX: Duration = Duration::from_secs(60);
 const SALE_WAITS_MIN: Duration = Duration::from_secs(1);
 /// If a sale was not reported by then, it was also cancelled, and will never be reported.
 const REPORTED_WITHIN: Duration = Duration::from_secs(30);
-/// The longest pause between readings of a lowering whose units other channels wait for, while readings usually catch up.
+/// The longest pause between readings of a lowering that frees units for other channels. It applies while the push is
+/// younger than `LAG`.
 const READ_INTERVAL_FOR_ROOM: Duration = Duration::from_secs(3);
 /// How long a listing waits for a pending difference. If the call never arrived, the listing offers too little for this long.
 const DIFFERENCE_WAIT: Duration = Duration::from_secs(30);
@@ -204,7 +205,8 @@ impl<A: ClusterView> Pusher<A> {
         lag.only.as_ref().is_none_or(|sku| *sku == one.row.place.sku).then_some(lag.longest)
     }
 
-    /// Notes a reading that has the quantity from before a push, although a sale would not wait for it any longer.
+    /// Records a lag if a reading still shows the quantity from before a push, and the push is older than the time that
+    /// a sale waits for it.
     fn record_lag(&self, one: &AcceptedPush, shown: i64) {
         let age = one.since.elapsed();
         let is_old = shown == one.row.from && one.moved == 0 && !self.client.lags(&one.row.place);
@@ -220,8 +222,8 @@ impl<A: ClusterView> Pusher<A> {
         }
     }
 
-    /// Returns true if a sale waits for the end of a push. A lowering that readings lag behind may last minutes, so it
-    /// ends for any new target, and for nothing else.
+    /// Returns true if a sale waits for this push to end. A lowering of split stock may stay open for minutes if
+    /// readings lag. It counts as awaited exactly when the listing has a new target.
     fn is_awaited(&self, state: &State, one: &AcceptedPush, listing: &Listing) -> bool {
         let Some(change) = listing.push.stale() else { return false };
         let allocation = || state.data().allocation(&self.channel.name, &one.row.place.sku);
@@ -438,7 +440,8 @@ impl<A: ClusterView> Pusher<A> {
         Some((Settled::Observed(shown), None))
     }
 
-    /// Lets the readings of a listing stand for `shown` for a while. Not even a reading of that quantity ends this.
+    /// Makes the client presume for a while that the listing shows `shown`. Even a reading of that quantity does not
+    /// end this.
     fn mark_readings_uncertain(&self, one: &AcceptedPush, shown: i64) {
         let place = one.row.place.clone();
         self.client.presume(&QuantityRow {

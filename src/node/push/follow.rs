@@ -16,8 +16,8 @@ use connectors::{QuantityRow, RowOutcome};
 const FOLLOWS_MAX: usize = 2;
 
 impl<A: ClusterView> Pusher<A> {
-    /// Like [`set`](Self::set). If a channel that compares finds rows stale, they are read, adapted and sent again at once.
-    /// Until another intent is committed, a busy SKU has sold again.
+    /// Like [`set`](Self::set). If a channel that compares finds rows stale, they are read, adapted and sent again at
+    /// once. A busy SKU would sell again before another intent is committed.
     pub(super) async fn set_following(
         &self,
         round: Round<'_>,

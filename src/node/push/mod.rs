@@ -165,7 +165,7 @@ fn lacks_orders(listing: &Listing, read: i64) -> bool {
 
 /// Returns true if every row has an outcome.
 fn have_outcomes(rows: &[(QuantityRow, u64)], outcomes: &[Outcome]) -> bool {
-    // The remark that a push was adapted does not settle it.
+    // An `Adapted` outcome does not settle a push.
     let settled =
         outcomes.iter().filter(|outcome| !matches!(outcome.result, Settled::Adapted { .. }));
     let settled: BTreeSet<&str> = settled.map(|outcome| outcome.sku.as_str()).collect();
@@ -333,7 +333,7 @@ impl<A: ClusterView> Pusher<A> {
         for (intent, count) in intents {
             let (mut sent, mut outcomes, mut unread) = (Rows::new(), Vec::new(), Vec::new());
             for ((row, revision), result) in became.by_ref().take(count) {
-                // A reading does not tell what a feed will still do if it may not have ended.
+                // After an unknown result the feed may still be running, so a reading cannot settle its push.
                 let is_over = result != RowOutcome::Unknown;
                 let task = ListingTask::of(&row, if is_over { revision } else { 0 });
                 if result == RowOutcome::Confirmed && !is_newest(&row) {
@@ -456,15 +456,15 @@ impl<A: ClusterView> Pusher<A> {
         differs.then(|| task.became(Settled::SetAside(units)))
     }
 
-    /// The remark that forces a push after an overtaken feed. It follows the listing's next outcome, because the confirmation of
-    /// an earlier push would cancel it.
+    /// The `Lagged` outcome that forces a push, if a feed may have overwritten a newer push. It follows the listing's
+    /// next outcome, because the confirmation of an earlier push would cancel it.
     fn after_feed(&self, lane: Lane, outcome: &Outcome) -> Option<Outcome> {
         let is_forced = lane == Lane::Urgent && self.overwritten.lock().remove(&outcome.sku);
         is_forced.then(|| self.listing_task(&outcome.sku, 0).became(Settled::Lagged))
     }
 
-    /// The remark that forces a push, if a reading lags and was to settle open units, a shipment or a push.
-    /// On a channel with delayed readings, one that [lacks orders](lacks_orders) also counts as lagging.
+    /// The `Lagged` outcome that forces a push, if a lagging reading was meant to settle open units, a shipment or a
+    /// push. On a channel with delayed readings, a reading that [lacks orders](lacks_orders) also counts as lagging.
     fn lagged(&self, outcome: &Outcome) -> Option<Outcome> {
         let Settled::Observed(read) = outcome.result else { return None };
         let task = self.listing_task(&outcome.sku, 0);

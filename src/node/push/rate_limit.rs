@@ -24,10 +24,10 @@ const PROBE_MAX: Duration = Duration::from_secs(60);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// The longest wait for a token before a call checks again.
 const TOKEN_WAIT_MAX: Duration = Duration::from_secs(60);
-/// Calls that must be allowed at once before one is made only to save time. A reading and a push still find theirs then.
+/// The tokens that must be available before a call is made only to save time. That leaves enough for a reading and a
+/// push.
 const SPARE_FROM: usize = 4;
 
-/// The urgency of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Urgency {
     /// A sale: other channels may still offer units that are gone.
@@ -43,7 +43,6 @@ enum Nth {
     Further,
 }
 
-/// The rate limiter of one channel.
 pub(super) struct RateLimiter {
     inner: Mutex<RateLimiterInner>,
     /// Wakes waiting calls whose pause may have ended early.
@@ -214,7 +213,6 @@ impl RateLimiter {
         }
     }
 
-    /// The state of the circuit breaker.
     pub(super) fn breaker(&self) -> BreakerState {
         let inner = self.inner.lock();
         if inner.failures < FAILURES_MAX {
@@ -237,7 +235,7 @@ async fn rest_until(until: Instant, opened: Notified<'_>) {
 }
 
 impl RateLimiterInner {
-    /// Pauses for at least `wait`. A shorter wish of another answer does not end a longer pause.
+    /// Pauses for at least `wait`. This never shortens a longer pause that another response asked for.
     fn rest(&mut self, wait: Duration) {
         self.not_before = self.not_before.max(Instant::now() + wait);
     }

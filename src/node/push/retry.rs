@@ -15,8 +15,8 @@ const PAUSE_MIN: Duration = Duration::from_millis(200);
 /// Longest pause of a listing that the channel refuses while it accepts others. It may accept this one tomorrow.
 const ROW_PAUSE_MAX: Duration = Duration::from_secs(300);
 
-/// The longest pause while a channel has accepted nothing for this long. Once a short outage ends, a sale is pushed within its
-/// window. A long one must not use up the channel's calls.
+/// The longest pause between retries, when a channel has accepted nothing for `lasted`. After a short outage, a sale is
+/// still pushed within its window. A long outage must not use up the channel's calls.
 pub(super) const fn outage_pause_max(lasted: Duration) -> Duration {
     Duration::from_secs(if lasted.as_secs() < 600 { 3 } else { 30 })
 }
@@ -118,7 +118,8 @@ impl RetrySchedule {
         self.0.lock().rests.get(sku).is_some_and(|rest| Instant::now() < rest.until)
     }
 
-    /// Returns true if the channel refused a higher quantity of a SKU than its `target`. That lowering does not pause.
+    /// Returns true if a SKU's `target` is below the quantity that the channel refused. Such a lowering skips the
+    /// pause.
     pub(super) fn is_lowered(&self, sku: &str, target: impl FnOnce() -> Option<i64>) -> bool {
         let refused = self.0.lock().rests.get(sku).and_then(|rest| rest.refused);
         refused.is_some_and(|refused| target().is_some_and(|target| target < refused))
@@ -130,8 +131,8 @@ impl RetrySchedule {
         self.0.lock().rests.values().map(|rest| rest.until).filter(|until| *until > now).min()
     }
 
-    /// A SKU with a longer time is pushed after those with a shorter one. Zero unless calls fail: then the SKUs that
-    /// failed least go first, because any of the others may be the reason.
+    /// The sort key of a SKU: lower values are pushed first. It is zero unless calls fail. Then it is the SKU's retry
+    /// pause, so the SKUs that failed least go first, because any of the others may be the cause.
     pub(super) fn behind(&self, sku: &str) -> Duration {
         let inner = self.0.lock();
         let rest = if inner.fails { inner.rests.get(sku) } else { None };

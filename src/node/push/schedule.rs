@@ -161,7 +161,7 @@ impl<A: ClusterView> Pusher<A> {
         {
             return None;
         }
-        // Each listing is then asked for its own quota.
+        // With several quotas, each listing's own quota is checked later.
         if self.has_several_quotas() { Some(Urgency::Slow) } else { self.left_of_quota(state) }
     }
 

@@ -106,8 +106,8 @@ impl<A: ClusterView> Pusher<A> {
         outcomes
     }
 
-    /// Returns true if a channel denies a working listing for the first time, so that the call should be repeated. One
-    /// response may just omit it. `denied` collects the SKUs for which this returned true.
+    /// Returns true the first time that a channel reports a working listing as unknown. The call should then be
+    /// retried, because a single response may omit a listing. `denied` collects the SKUs for which this returned true.
     fn doubts(&self, address: &OfferAddress, reason: &str, denied: &mut BTreeSet<String>) -> bool {
         let was_working = |listing: Listing| {
             listing.range.shown().is_some() && listing.push.failures() == 0 && !listing.removing
@@ -361,7 +361,7 @@ impl<A: ClusterView> Pusher<A> {
         })
     }
 
-    /// Records an answer: the channel's wish for a pause, and that it accepts our credentials.
+    /// Records a response: the pause that the channel asks for, and that it accepts our credentials.
     pub(super) async fn record_response(&self, wait: Duration) {
         self.rate_limiter.succeeded(wait);
         self.metrics.notes.set(&self.channel.name, ChannelWork::Pushes, None);

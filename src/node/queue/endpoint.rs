@@ -46,7 +46,6 @@ const RESPONSE_BYTES_MAX: usize = 64 << 10;
 pub struct Endpoint {
     /// The endpoint's address and signing keys.
     pub config: EndpointConfig,
-    /// The id of this node.
     pub node: u64,
     /// The cluster, where messages are leased, and this node's history with their bodies.
     pub cluster: ClusterMember,
@@ -54,11 +53,9 @@ pub struct Endpoint {
     pub topics: TopicsClient,
     /// This node's clock.
     pub clock: Clock,
-    /// The node's metrics.
     pub metrics: Arc<NodeMetrics>,
 }
 
-/// The outcome of a post.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum PostOutcome {
     /// The endpoint answered 2xx.

@@ -1,4 +1,4 @@
-//! Topics: the way to them, what is published to them, and the endpoints that their messages are posted to.
+//! Topics: their client, the messages that are published to them, and the endpoints that these are posted to.
 
 pub mod changes;
 pub mod client;

@@ -65,7 +65,6 @@ impl OperatorNotice {
         }
     }
 
-    /// Converts a notice for the API.
     #[must_use]
     pub fn new(id: String, notice: &notices::Notice) -> Self {
         let empty = Self::bare(id, notice);

@@ -433,14 +433,14 @@ struct Local {
 }
 
 enum SavedState {
-    /// The file has it in the format of its release.
+    /// A file with the state in the format of its release.
     Old(Result<File, Halt>),
     Current(Box<Data>),
 }
 
 impl Snapshot for Local {
     fn write(self: Box<Self>, to: &mut dyn Write) -> Result<(), Halt> {
-        // The log is purged behind a snapshot, so the history could not be written again.
+        // Sync the history first. The log is purged behind a snapshot, so a replay could not write the history again.
         let durable = self.history.make_durable();
         // If a newer snapshot was installed in the meantime, this one is not used, and its history may be gone.
         // A damaged one is replaced, and stays marked until then.

@@ -20,7 +20,8 @@ use crate::planted::{self, Bug};
 /// The most bytes of a snapshot and the log after it that a module is given. A state takes 3.5 times its bytes there.
 const INPUT_BYTES_MAX: u64 = 900 << 20;
 
-/// Returns the next step if a data directory needs a module, and is too large for it. `format` is that of its release.
+/// Fails with instructions for the operator if a data directory needs a module, and is too large for it. `format` is
+/// the format of the directory's release.
 pub fn check_fits(format: u8, snapshot_bytes: u64, tail_bytes: u64) -> Result<(), String> {
     let Some(Release { name, format: newest, .. }) = Release::of_format(format) else {
         return Ok(());
@@ -80,7 +81,7 @@ impl Step {
 enum Place {
     /// No command was applied yet.
     Nowhere,
-    /// An unnamed file has it as its snapshot did.
+    /// In an unnamed file, in the format of its snapshot.
     File(File),
     Module(Box<Replayer>),
 }
@@ -131,7 +132,8 @@ impl OldState {
         matches!(self.place, Place::Module(_))
     }
 
-    /// Returns true if the data that was last returned is the state, and today's rules can take it.
+    /// Returns true if the data that was last returned is up to date and migrated, so that this release's rules can use
+    /// it.
     pub(super) const fn is_ready(&self) -> bool {
         self.is_migrated && !self.has_changed
     }

@@ -34,12 +34,10 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// One node's part in rotations.
 #[derive(Clone)]
 pub struct Rotator {
-    /// The node's config.
     pub config: Arc<Config>,
     pub cluster: ClusterMember,
     /// The node's cluster keys.
     pub vault: Vault,
-    /// The node's certificates.
     pub tls: NodeTls,
 }
 

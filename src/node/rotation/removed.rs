@@ -1,4 +1,4 @@
-//! The rights of a removed node: until a rotation, it may hand in its inbox, which also returns its quotas.
+//! The permissions of a removed node: until a rotation, it may submit its inbox, which also returns its quotas.
 
 use std::collections::BTreeSet;
 

@@ -12,7 +12,6 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// Delays from `first` to `max`.
     #[must_use]
     pub const fn new(first: Duration, max: Duration) -> Self {
         Self { first, max }

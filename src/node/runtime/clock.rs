@@ -41,7 +41,7 @@ pub struct ClockJump {
 }
 
 impl ClockJump {
-    /// Returns true if another machine's time speaks for the jump.
+    /// Returns true if another machine's time confirms the jump.
     #[must_use]
     pub fn agrees_with(self, other_ms: u64) -> bool {
         other_ms.abs_diff(self.machine_ms) < other_ms.abs_diff(self.retained_ms).min(AGREES_MS_MAX)

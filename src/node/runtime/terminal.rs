@@ -21,7 +21,7 @@ pub fn can_redraw() -> bool {
     LINE_ENCODER.get().is_none() && std::io::stdout().is_terminal()
 }
 
-/// Returns true for a character that a terminal obeys, or that turns the rest of a line around.
+/// Returns true for a control character, or a bidirectional override or isolate, which can reorder the rest of a line.
 #[must_use]
 pub fn steers(c: char) -> bool {
     c.is_control() || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')

@@ -19,7 +19,6 @@ const IDENTITY_NEW: &str = "identity.json.new";
 const FOR_RELEASE_0_2: &str =
     "this directory is of release 0.3 or later: install the release of the other nodes";
 
-/// The content of the file.
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
 enum Identity {

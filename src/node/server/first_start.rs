@@ -13,7 +13,6 @@ const FILE: &str = "first-start";
 pub const OWNER_LINK: &str = "owner-link";
 const RETRY: Duration = Duration::from_millis(500);
 
-/// The step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FirstStart {
     /// The node founds a cluster of its own.

@@ -91,7 +91,6 @@ pub enum StartError {
         /// Webhooks or the API.
         what: &'static str,
         address: SocketAddr,
-        /// The error of the system.
         source: std::io::Error,
     },
     /// The data directory cannot be used.
@@ -100,10 +99,8 @@ pub enum StartError {
     /// A certificate cannot be used.
     #[error("{0}")]
     Certificate(String),
-    /// The inbox cannot be opened.
     #[error("the inbox: {0}")]
     Inbox(#[from] durable::DbError),
-    /// The history cannot be opened.
     #[error("the history: {0}")]
     History(#[from] history::HistoryError),
     /// The node's Raft part does not start.
@@ -111,7 +108,7 @@ pub enum StartError {
     Cluster(#[from] cluster::NodeStartError),
 }
 
-/// The way back from a log or a snapshot that cannot be read, to be appended to its error.
+/// The recovery steps for a log or a snapshot that cannot be read, to be appended to its error.
 const fn damage_fix(error: &cluster::NodeStartError) -> &'static str {
     use cluster::NodeStartError::{Durable, Log, Restore, Snapshot};
     match error {
@@ -123,7 +120,7 @@ const fn damage_fix(error: &cluster::NodeStartError) -> &'static str {
     }
 }
 
-/// The cure for a port that cannot be bound, to be appended to its error.
+/// The suggested fix for a port that cannot be bound, to be appended to its error.
 #[must_use]
 pub fn listen_fix(error: &std::io::Error) -> &'static str {
     match error.kind() {

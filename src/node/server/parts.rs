@@ -331,7 +331,8 @@ impl NodeParts {
         }
     }
 
-    /// Ends the pause after refused credentials, because the channel's new settings may have good ones. A person's pause stays.
+    /// Ends the pause after refused credentials, because the channel's new settings may have valid ones. A pause that a
+    /// person set stays.
     fn end_rest(&self, channel: String) {
         let member = self.admin.member();
         let rests = member.read_state(|state| {

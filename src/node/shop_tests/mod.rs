@@ -98,7 +98,7 @@ fn shown(sender: &SimulatedShop) -> BTreeSet<i64> {
     sender.shown().into_values().collect()
 }
 
-/// What the channel was told and took, one SKU after another.
+/// The quantities that the channel accepted for a SKU, in order.
 fn told(sender: &SimulatedShop, sku: &str) -> Vec<i64> {
     let pushes = sender.pushes().into_iter();
     pushes.filter(|push| push.sku == sku && push.applied).map(|push| push.to).collect()
@@ -282,7 +282,7 @@ async fn tokens_and_keys() {
     let client = connect(&sender);
     assert!(set(&*client, &rows(&sender, 5, 17), "a").await.is_ok());
     sender.expire_tokens();
-    // A token this young is not taken for the cause.
+    // The client does not renew a token this new after a refusal.
     let refused = set(&*client, &rows(&sender, 17, 3), "b").await;
     assert!(matches!(refused, Err(PushError::Unauthorised(_))), "{refused:?}");
     let fresh = connect(&sender);

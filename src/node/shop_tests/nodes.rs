@@ -80,7 +80,7 @@ impl Shop {
         Self(shop.await)
     }
 
-    /// Goes wrong every now and then.
+    /// Makes some calls fail at random.
     pub(super) fn fault(&self) {
         self.set_faults(ShopFaults {
             push_answer_lost: 0.2,

@@ -25,8 +25,8 @@ use runtime::Backoff;
 
 /// The pause after a failure.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));
-/// Failed receives in a row, after which a passing fault is noted. They span 4 to 8 seconds. A note ends only with the
-/// next response, which may take all of [`WAIT`].
+/// Failed receives in a row, after which a transient error is reported. They span 4 to 8 seconds. The note ends only
+/// with the next response, which may take all of [`WAIT`].
 const FAILURES_MAX: u32 = 5;
 /// Pause after an empty answer that comes at once, because each receive costs money.
 const IDLE: Duration = Duration::from_secs(1);
@@ -78,7 +78,6 @@ impl SqsSettings {
     }
 }
 
-/// The result of handling a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MessageResult {
     /// It is durable, or need not be, so it is deleted from the queue.
@@ -87,7 +86,6 @@ pub enum MessageResult {
     Busy,
 }
 
-/// A handler of messages.
 pub trait MessageHandler: Send + Sync {
     /// Returns false while no message could be made durable.
     fn is_ready(&self) -> bool;
@@ -103,7 +101,6 @@ pub trait MessageHandler: Send + Sync {
 pub struct ConsumerCounts {
     /// Messages received, repetitions included.
     pub received: Counter,
-    /// Messages deleted.
     pub deleted: Counter,
     /// Messages left in the queue because nothing could be made durable.
     pub busy: Counter,
@@ -111,7 +108,6 @@ pub struct ConsumerCounts {
     pub extended: Counter,
     /// Messages that are durable and could not be deleted. They arrive again.
     pub undeleted: Counter,
-    /// Failed calls.
     pub failures: Counter,
     /// Gets the reason why nothing is received, and `None` once that has ended.
     pub note: Option<Arc<dyn Fn(Option<String>) + Send + Sync>>,
@@ -127,7 +123,6 @@ pub struct Consumer<T> {
     warned: Mutex<[Option<Instant>; 2]>,
 }
 
-/// The status of a received message.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum MessageStatus {
     Open,

@@ -189,8 +189,8 @@ fn read<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, ApiError> {
     parsing::json::read(body).map_err(ApiError::Unreadable)
 }
 
-/// The body of a success, or the error that the answer's error name stands for. The name decides before the status
-/// does, because SQS answers 400 to much that is not the request's fault.
+/// The body of a successful response, or the error that its error name stands for. The name takes precedence over the
+/// status, because SQS returns 400 for many errors that the request did not cause.
 fn body_or_error(response: HttpResponse) -> Result<Bytes, ApiError> {
     if response.status.is_success() {
         return Ok(response.body);

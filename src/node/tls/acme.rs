@@ -37,7 +37,8 @@ pub(super) struct OrderFailure {
     pub(super) is_rejection: bool,
 }
 
-/// The file of a certificate with its key. Its name follows the settings, so that others get another certificate.
+/// The file of a certificate and its key. Its name is a hash of the server and the domains, so changing either orders a
+/// new certificate.
 fn certificate_file(data_dir: &Path, acme: &AcmeConfig) -> PathBuf {
     let settings = format!("{} {}", acme.directory, acme.domains.join(" "));
     data_dir.join(DIR).join(format!("{}.pem", hex::encode(key(settings.as_bytes()))))

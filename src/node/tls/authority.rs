@@ -63,7 +63,7 @@ impl Authority {
         Ok(PemPair { cert: Self::self_signed(&key, now)?, key: key.serialize_pem() })
     }
 
-    /// A certificate that stands for the one that [`create`](Self::create) has made with a key.
+    /// A self-signed certificate for a CA's key, equivalent to the one that [`create`](Self::create) made.
     pub fn certificate_of(key: &[u8], now: Millis) -> Result<Vec<u8>, String> {
         let key =
             KeyPair::from_pem(&String::from_utf8_lossy(key)).map_err(|error| error.to_string())?;

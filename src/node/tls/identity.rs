@@ -15,7 +15,7 @@ use state::limits::{DAY_MS, SECOND_MS};
 
 use runtime::clock::rfc3339;
 
-/// The longest time before its end in which a certificate counts as ending.
+/// The longest time before its expiry in which a certificate counts as expiring.
 const ENDING_MS_MAX: Millis = 30 * DAY_MS;
 
 /// The time in which a certificate is valid, in milliseconds since 1970.

@@ -55,7 +55,7 @@ pub struct CertificateStatus {
 }
 
 impl CertificateStatus {
-    /// The step that ends its fault.
+    /// The suggested fix for the certificate's error.
     #[must_use]
     pub const fn suggested_fix(&self) -> &'static str {
         match (self.purpose, self.renews) {

@@ -44,9 +44,7 @@ const REFUSED_PAUSE_MAX: Duration = Duration::from_secs(30 * 60);
 /// The certificates that a node uses. Clones share them.
 #[derive(Clone)]
 pub struct NodeTls {
-    /// The TLS of the admin listener.
     pub admin: ListenerTls,
-    /// The TLS of the public listener.
     pub public: ListenerTls,
     state: Arc<Mutex<TlsState>>,
 }
@@ -67,14 +65,14 @@ pub struct CertificateProblem {
     pub purpose: Option<Purpose>,
     /// The fault in words.
     pub text: String,
-    /// The step that ends it.
+    /// The suggested fix.
     pub fix: &'static str,
     /// True if connections fail because of it.
     pub is_refused: bool,
 }
 
 impl NodeTls {
-    /// Loads the certificates of a config. One that has ended is no error: the other listeners can still work.
+    /// Loads the certificates of a config. An expired one is no error: the other listeners can still work.
     pub fn open(config: &Config) -> Result<Self, String> {
         let in_use = Certificates::load(config, None, machine_ms()).complete()?;
         let this = Self {

@@ -16,7 +16,8 @@ use crate::listen::room::{Guest, SharedCapacity};
 const SMALL: usize = 16 << 10;
 /// Memory that larger bodies may take together, from their first bytes until they are answered.
 const LARGE: usize = 128 << 20;
-/// How long a larger body waits for room. Others give way sooner, unless all are complete and wait for the disk.
+/// How long a larger body waits for memory. Other bodies are evicted sooner, unless all are complete and wait for the
+/// disk.
 const MEMORY_TIMEOUT: Duration = Duration::from_secs(3);
 
 static ROOM: LazyLock<Arc<SharedCapacity>> = LazyLock::new(|| SharedCapacity::new(LARGE));
@@ -31,7 +32,7 @@ pub(super) struct CompleteBody {
 pub(super) enum BodyError {
     TooLarge,
     BrokeOff,
-    /// The body had to give way: others came later and are faster.
+    /// The body was evicted to make room for later, faster ones.
     NoRoom,
 }
 
@@ -69,7 +70,7 @@ async fn collect(
     Ok(CompleteBody { bytes: bytes.into(), _room: slot.map(|(room, _)| room) })
 }
 
-/// Takes the memory for a body of this capacity. Until it is complete, the body may have to give way.
+/// Reserves the memory for a body of this capacity. The body may be evicted until it is complete.
 async fn grow(
     slot: &mut Option<(OwnedSemaphorePermit, Guest)>,
     capacity: usize,

@@ -118,7 +118,7 @@ impl WebhookServer {
     ) -> Result<WebhookResponse, WebhookResponse> {
         let request = parsing::checkout::parse(body, clock::machine_ms())
             .map_err(|reason| refuse(StatusCode::BAD_REQUEST, &reason))?;
-        // The shop needs its time for another region.
+        // Fail at once, so that the shop has time to try another region.
         if !self.cluster.status().reaches_leader() {
             return Err(retry_later("this node reaches no leader"));
         }

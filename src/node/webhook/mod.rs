@@ -48,7 +48,7 @@ pub mod probe;
 
 /// The header of an answer that names the delivery.
 const DELIVERY: &str = "stockraft-delivery";
-/// What a sender that must come back is told to wait, in seconds.
+/// The `Retry-After` for a sender that must retry, in seconds.
 const RETRY_AFTER_S: &str = "5";
 
 /// The state of the public listener.
@@ -67,7 +67,6 @@ pub struct WebhookServer {
     pub cluster: ClusterMember,
     /// Fetches and caches the public keys that some channels sign with.
     pub issuers: Arc<Issuers>,
-    /// The node's metrics.
     pub metrics: Arc<NodeMetrics>,
 }
 
@@ -221,7 +220,8 @@ impl WebhookServer {
         }
     }
 
-    /// Returns what a webhook says, unless it comes from another site than the channel's.
+    /// Returns the parsed webhook unchanged, unless it comes from another site than the channel's. Such a webhook is
+    /// noted, and its content is not trusted.
     fn believed(&self, channel: &ChannelConfig, headers: &HeaderMap, parsed: Parsed) -> Parsed {
         let Some(site) = channel.meaning.sites.stranger(headers) else { return parsed };
         self.metrics.notes.set(
@@ -359,7 +359,7 @@ fn channel_name(uri: &Uri) -> Option<&str> {
     Some(rest.split_once('/').map_or(rest, |(name, _)| name))
 }
 
-/// Turns errors that may pass into a 503. SNS takes any 4xx for a final answer and drops the message.
+/// Turns transient errors into a 503. SNS treats any 4xx as final and drops the message.
 fn for_sns((status, body): WebhookResponse) -> WebhookResponse {
     match status {
         StatusCode::REQUEST_TIMEOUT | StatusCode::BAD_REQUEST => {

@@ -30,7 +30,6 @@ pub(super) struct AccessKey {
     token: Option<Credential>,
 }
 
-/// Where credentials come from.
 pub(super) enum CredentialSource {
     Fixed(AccessKey),
     /// The last ones, and when they were fetched.

@@ -90,7 +90,7 @@ impl S3Bucket {
             )
             .to_string();
             if let Err(reason) = self.upload(name, &id, file, length).await {
-                // Parts that stay are billed.
+                // S3 bills the parts of an upload until it is aborted.
                 let _ = self.send("DELETE", name, &format!("?uploadId={id}"), Bytes::new()).await;
                 return Err(reason);
             }

@@ -21,7 +21,7 @@ struct Objects {
     whole: BTreeMap<String, Vec<u8>>,
     /// Parts of an unfinished upload.
     parts: BTreeMap<usize, Vec<u8>>,
-    /// How many further requests are answered with an error that passes.
+    /// How many further requests get a transient error.
     busy: usize,
     /// True if the last byte of an object is lost.
     loses: bool,
@@ -214,7 +214,7 @@ async fn a_role_gives_credentials_in_each_of_its_ways() {
         &[],
     ];
     for (way, calls) in ways.into_iter().zip([1, 2, 5]) {
-        // No way leads to the address of a real instance.
+        // Point every case at the mock, so that none calls the metadata service of a real instance.
         let all = [way, &[("EC2_METADATA_SERVICE_ENDPOINT", url)]].concat();
         let variable = |name: &str| {
             all.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).into())

@@ -15,7 +15,6 @@ use crate::planted::{self, Bug};
 /// Most keys of requests that were sent to the cluster.
 const AWAY_MAX: usize = 10_000;
 
-/// The quota journal of a node.
 pub(super) struct QuotaJournal {
     holder: Holder,
     /// The newest serial that was assigned. Never below `settled`.

@@ -78,7 +78,6 @@ pub async fn run<S: RecordStore>(
     }
 }
 
-/// The result of a proposal.
 enum ProposalResult {
     /// The segment was applied.
     Applied,

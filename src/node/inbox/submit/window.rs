@@ -32,7 +32,6 @@ const GROUP_TIME_MAX: Duration = Duration::from_millis(12);
 /// An inbox is busy after a group of so many bytes: about ten orders.
 const BUSY_BYTES: u64 = 8 << 10;
 
-/// The window of one inbox.
 pub(super) struct ProposalWindow {
     /// Bytes that wait for a commit.
     outstanding: u64,

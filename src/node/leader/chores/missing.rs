@@ -15,7 +15,7 @@ pub fn missing_channels(config: &Config, data: &Data) -> Vec<String> {
     names.filter(|name| data.seeded && !data.channels.contains_key(*name)).cloned().collect()
 }
 
-/// The cure for such a channel.
+/// The suggested fix for a channel that the cluster lacks.
 #[must_use]
 pub fn missing_channel_hint(name: &str) -> String {
     errors::only_in_config(name)

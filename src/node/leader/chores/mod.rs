@@ -84,7 +84,7 @@ async fn work(config: &Config, cluster: &impl ClusterView, clock: &Clock) {
         } else if !fired.is_empty() {
             Command::Queue(fired)
         } else if let Some(channel) = reconciled {
-            // A listing that is left out waits for the next check, so only those are left out that were just read.
+            // Skip only listings that were just read, because a skipped listing waits for the next check.
             Command::Reconcile { channel, unknown_for: unread_for / 20 }
         } else if rest.is_zero() {
             Command::Tick

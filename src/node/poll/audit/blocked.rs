@@ -21,7 +21,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
     /// Checks that the verified listings sell, if the list marks them as `inactive` or an earlier audit doubted that.
     pub(super) async fn find_blocked(&self, run: &mut AuditRun, inactive: &BTreeSet<Id>) {
         let (last, mut suspects) = (self.committed(), Suspects::new());
-        // A right quantity does not end such a finding, and neither does a list that fails.
+        // A listing that was blocked stays a suspect, even if its quantity is right or the list fails.
         for (subject, finding) in last.open() {
             if let FindingSubject::Quantity(name) = subject
                 && finding.defect == Defect::Blocked
@@ -38,7 +38,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
             }
             tokio::task::coop::consume_budget().await;
         }
-        // Each audit begins with others.
+        // Rotate the names, so that each audit starts with different listings.
         let first = run.report.began.checked_rem(count(names.len()));
         names.rotate_left(first.and_then(|first| usize::try_from(first).ok()).unwrap_or(0));
         names.truncate(ASKED_MAX);

@@ -20,12 +20,12 @@ use crate::inbox::RecordStore;
 use crate::poll::CHECK_INTERVAL;
 use crate::replica::cluster_view::ClusterView;
 
-/// Audits make one call for this many that the channel allows: on average, and while one runs.
+/// Audits use 1/n of the calls that the channel allows: on average, and while an audit runs.
 const AVERAGE_PARTS: u64 = 10;
 const RUNNING_PARTS: u64 = 4;
-/// How long a call gives way to sales at most, so that a channel that takes no pushes is still audited.
+/// The longest time that a call yields to sales, so that a channel that accepts no pushes is still audited.
 const GIVES_WAY: Duration = Duration::from_secs(1);
-/// Tries of a call that fails for a passing reason, and the pauses between them.
+/// Attempts at a call that fails with a transient error, and the pauses between them.
 const TRIES_MAX: u32 = 3;
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(4));
 /// The longest pause that a channel may ask for. After a longer one, the call has failed.
@@ -106,7 +106,8 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         by_rate.max(by_service.or_else(|| by_day(allowed.per_day)).unwrap_or(0))
     }
 
-    /// Returns once the daily limit allows a call. A person does not wait for the next day.
+    /// Waits until the daily limit allows a call. A requested audit fails instead, because a person will not wait for
+    /// the next day.
     pub(super) async fn afford(&self, occasion: Occasion) -> Result<(), AuditGap> {
         loop {
             let per_day = match self.poller.allowed_calls().per_day {
@@ -135,7 +136,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         }
     }
 
-    /// Makes a request in its turn, and repeats it after a passing failure.
+    /// Makes a request when the budget allows it, and retries it after a transient error.
     pub(super) async fn call<'a, T>(
         &self,
         request: impl Fn() -> BoxFuture<'a, Result<T, ApiError>>,
@@ -150,7 +151,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
             let paid_ms =
                 calls * RUNNING_PARTS * 1_000_000 / self.poller.allowed_calls().rate_milli.max(1);
             let sent = self.budget.sent.lock().unwrap_or(began);
-            // A slow shop rests as long as it has worked.
+            // Pause at least as long as the call took, to spare a slow shop.
             self.budget.rest(Duration::from_millis(paid_ms).max(sent.elapsed()));
             let is_down =
                 matches!(response, Err(ApiError::Unreachable(_) | ApiError::Unavailable { .. }));

@@ -1,6 +1,7 @@
-//! Looks at open findings between two audits, so that a condition ends soon after its cause.
+//! Rechecks open findings between two audits, so that a condition ends soon after its cause does.
 //!
-//! The pusher's beliefs only say where a look is worth a call: at a listing that has changed, or whose push never ends.
+//! The pusher's record of a listing is no evidence. It only selects the listings that are worth a call: those that have
+//! changed, or whose push never ends.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

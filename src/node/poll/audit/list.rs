@@ -1,7 +1,7 @@
 //! Compares the pages of a catalogue reading with the ledger. The audit makes no calls of its own for them.
 //!
-//! A list can verify a quantity, and cannot condemn one: each difference is read again. A list is itself checked against
-//! those readings, because it may end early or come from a cache.
+//! A list can show that a quantity is right, but not that it is wrong: each difference is read again. The list is
+//! itself checked against those readings, because it may end early or come from a cache.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -112,7 +112,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         let mut list = ListResult { before, index, ..ListResult::default() };
         let is_off =
             self.poller.channel.poll.catalogue().0 == 0 && run.occasion == Occasion::Schedule;
-        // The reader would try a channel that is down for minutes.
+        // Skip a channel that is down, because the catalogue reader would retry it for minutes.
         if is_off || self.budget.is_down() {
             return list;
         }
@@ -220,7 +220,8 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         item: &CatalogueItem,
         changed: Millis,
     ) {
-        // The reading itself may have linked it already. A product of the last minute is still on its usual way.
+        // This reading may have linked the item already. A product that changed in the last minute is not overlooked:
+        // its webhook or poll may still come.
         let was_overlooked = item.quantity > Some(0)
             && changed + MINUTE_MS < run.report.began
             && !list.was_listed(self.name, &item.spec.id)

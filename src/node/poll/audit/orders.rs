@@ -68,7 +68,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         );
         // Their webhooks may be on their way.
         self.await_orders(&mut differing).await;
-        // Only a person who asks wants to hear of orders that the next poll would have found.
+        // Only a requested audit reports orders that the next poll would have found.
         let polled_ms = self.poller.channel.poll.every().0.saturating_add(MINUTE_MS);
         let new_ms = if run.occasion == Occasion::Schedule { polled_ms } else { 0 };
         for record in differing.values() {

@@ -39,7 +39,7 @@ const SAMPLE_EACH: Duration = Duration::from_micros(500);
 /// The readings of some listings; `None` if the channel refuses one of several, and does not say which.
 type Readings = Option<Vec<ListingReading>>;
 
-/// Returns true unless the difference may be a push or a sale on its way.
+/// Returns true if the finding has a cause other than a push or a sale that may still be in transit.
 const fn is_obstructed(finding: &Finding) -> bool {
     !matches!(
         finding.defect,
@@ -89,8 +89,11 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         suspects
     }
 
-    /// Looks at listings until each is right or has stayed wrong. One that keeps changing gets no verdict, unless it
-    /// differs at each look and the engine admits an obstacle at most of them: sales hide a small, lasting difference.
+    /// Reads the suspects up to three more times, until each shows its target or has stayed wrong.
+    ///
+    /// A listing that keeps changing gets no verdict. There is one exception, because sales can hide a small, lasting
+    /// difference: the listing counts as wrong if it differs at every reading, and `is_obstructed` holds for at least
+    /// two of them.
     pub(super) async fn recheck(&self, run: &mut AuditRun, mut suspects: Suspects) {
         let timeout = if run.occasion == Occasion::Request { SALE_WINDOW } else { LAG };
         if run.occasion == Occasion::Request {

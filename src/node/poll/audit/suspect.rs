@@ -1,8 +1,8 @@
 //! Decides whether the difference between a listing and its target is lasting.
 //!
-//! While customers buy, a listing is often one push behind its target, or one order ahead of it. Then its quantity is a
-//! target of a little earlier or later. So a listing is wrong only if two readings, some time apart, are both above or both
-//! below every target that it had between them.
+//! While customers buy, a listing is often one push behind its target, or one order ahead of it. Then it shows a
+//! slightly earlier or later target. So a listing is wrong only if two readings, some time apart, are both above or
+//! both below every target that it had between them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -42,10 +42,10 @@ pub(super) struct AuditReading {
 #[derive(Debug, Default)]
 pub(super) struct Suspect {
     pub(super) read_by: ReadBy,
-    /// The first look, whose target has since been widened by each later one.
+    /// The first reading. Its target range is widened to include each later target.
     first: Option<AuditReading>,
     pub(super) last: Option<AuditReading>,
-    /// The later looks at which the engine had a reason to leave it wrong.
+    /// The number of later readings whose difference had a cause other than a push or a sale in transit.
     pub(super) obstructed_readings: u32,
 }
 
@@ -65,7 +65,7 @@ impl Suspect {
         }
     }
 
-    /// Records a look. It becomes the first one if the targets since then explain either reading.
+    /// Records a reading. It replaces the first one, unless both are above or both below all targets since then.
     pub(super) fn see(&mut self, reading: AuditReading) {
         self.follow(reading.target);
         let is_alike = |first: &AuditReading| {

@@ -36,13 +36,13 @@ const WALK_EVERY_MAX: Duration = Duration::from_secs(60);
 const RECHECK_EVERY: Duration = Duration::from_secs(15);
 /// Open orders of one step, and waiting deliveries whose stock is watched.
 const OPEN_MAX: usize = 500;
-/// Waiting deliveries that one step tries again for their stock, and that it tries without a reason.
+/// The most waiting deliveries that one step retries because their stock changed, and the most that it retries without
+/// a change.
 const WAITING_MAX: usize = 10;
 /// The age from which a backlog is a condition, and the age below which that ends.
 const LATE_FROM: Duration = Duration::from_secs(300);
 const LATE_UNTIL: Duration = Duration::from_secs(60);
 
-/// The progress of the work.
 struct Progress {
     backlog: Backlog,
     /// The time of the walks' next step, and the ranks after which they go on.
@@ -183,7 +183,7 @@ struct Deliveries<'a> {
 }
 
 impl<A: ClusterView, S: RecordStore> Job<A, S> for Deliveries<'_> {
-    /// The step asks by itself, because a node that stands by must also end its backlog and its notes.
+    /// Always true: the step checks by itself, because a node on standby must also clear its backlog and its notes.
     fn runs_here(&self, _: &Poller<A, S>) -> bool {
         true
     }

@@ -349,7 +349,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                     polls.changed_at = Instant::now();
                 }
             } else if list == ProbedList::Quantities {
-                // A repaired permission changes no record. One held product stands for all.
+                // Fixing a permission changes no record, so no probe finds it. Read one held product again, as a sample
+                // of all.
                 polls.stock.stale.extend(polls.stock.held.first());
             }
             polls.stock.stale.extend(products);

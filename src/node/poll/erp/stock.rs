@@ -139,7 +139,8 @@ impl StockCache {
         sums.into_values().collect()
     }
 
-    /// The rows of the SKUs with fresh readings, by the time before their reading. It holds vanished stock.
+    /// The rows of the SKUs with fresh readings, grouped by the time at which their reading began. Stock that has
+    /// vanished is held back.
     pub(super) fn fresh_rows(
         &mut self,
         data: &Data,
@@ -191,7 +192,8 @@ impl StockCache {
         all
     }
 
-    /// Marks the products as stale whose SKU has changed in the ledger, so that their last rows would be news.
+    /// Marks products as stale if their SKU has changed in the ledger, and their last reading would now change the
+    /// ledger.
     pub(super) fn recheck(
         &mut self,
         data: &Data,

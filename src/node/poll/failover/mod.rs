@@ -68,7 +68,7 @@ fn reach(seen: &Observation<'_>, url: &str) -> Reach {
     }
 }
 
-/// Returns false on a node that may be the lost one itself.
+/// Returns false if this node is removed or reaches no majority. It may then be the lost node itself.
 fn is_in_touch(status: &NodeStatus) -> bool {
     status.has_majority() && !status.removed
 }
@@ -307,7 +307,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         })
     }
 
-    /// The same once this node has caught up. One that is cut off or has just started would undo a move.
+    /// Like `own_watch`, but only after this node has caught up. A node that is cut off or has just started would undo
+    /// a move.
     pub(super) async fn current_watch(&self) -> Option<ChannelWatch> {
         let status = self.cluster.status();
         let index = status.leader_committed?;

@@ -115,7 +115,7 @@ enum Purpose {
 }
 
 impl Purpose {
-    /// It takes one of so many calls that the channel allows in a second.
+    /// The survey uses 1/n of the calls per second that the channel allows.
     const fn rate_parts(self) -> u64 {
         match self {
             Self::Drift => 4,
@@ -123,7 +123,7 @@ impl Purpose {
         }
     }
 
-    /// It takes one of so many calls of a daily quota.
+    /// The survey uses 1/n of a daily quota.
     const fn day_parts(self) -> u64 {
         match self {
             Self::Drift => 20,

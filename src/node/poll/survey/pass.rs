@@ -23,7 +23,7 @@ use crate::replica::cluster_view::ClusterView;
 const FAILURES_MAX: u32 = 3;
 /// Most listings of one survey that are read as urgently as sales. More are a bulk edit, and would delay real sales.
 const URGENT_MAX: usize = 20;
-/// How long a batch gives way to sales.
+/// How long a batch yields to sales.
 const GIVES_WAY: Duration = Duration::from_millis(500);
 
 /// A listing and its quantity; `None` if it could not be read.

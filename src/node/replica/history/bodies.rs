@@ -32,7 +32,7 @@ const DROPPED_AT_ONCE: usize = 64;
 const STORED_RECORDS_MAX: usize = 128;
 const STORED_BYTES_MAX: usize = 1 << 20;
 
-/// What the clones of a history share about its bodies.
+/// The state of the bodies that all clones of a history share.
 #[derive(Debug)]
 pub(super) struct BodyStore {
     recent: Mutex<RecentBodies>,
@@ -162,8 +162,9 @@ impl History {
         Ok(!positions.is_empty())
     }
 
-    /// Chooses the oldest records in memory, and writes the large ones without their bodies. sled copies the records of a page
-    /// when it splits that, so it would write each body three times. Records that replace others split no page.
+    /// Selects the oldest records in memory, and writes an empty placeholder for each large one. sled copies a page's
+    /// records when it splits the page, so it would otherwise write each body three times. Replacing a record splits no
+    /// page.
     fn begin_records(&self, through: BodyPosition) -> Result<Vec<BodyPosition>, HistoryError> {
         let mut stored_through = self.bodies.stored_through.lock();
         let (mut batch, mut positions, mut bytes) = (WriteBatch::default(), Vec::new(), 0);

@@ -77,7 +77,6 @@ pub struct History {
     applied_from: Arc<AtomicU64>,
 }
 
-/// Why the history failed.
 #[derive(Debug, thiserror::Error)]
 pub enum HistoryError {
     /// The store failed or is corrupt.
@@ -143,7 +142,7 @@ impl History {
         self.mover.finish()
     }
 
-    /// Follows writes: syncs if the store needs that, and makes room for more bodies in the memory.
+    /// Call this after writes. It syncs if the store needs that, and makes room in memory for more bodies.
     pub fn catch_up(&self) -> Result<(), HistoryError> {
         // The mover syncs its own writes.
         if self.has_written.swap(false, Ordering::Relaxed) {

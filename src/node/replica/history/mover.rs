@@ -16,7 +16,6 @@ const RECENT_BYTES_MAX: usize = 32 << 20;
 /// The thread starts above this many. The difference holds two batches of commands.
 const MOVED_ABOVE_BYTES: usize = RECENT_BYTES_MAX - (2 << 20);
 
-/// The mover of one history.
 #[derive(Debug, Default)]
 pub(super) struct BodyMover(Mutex<Moves>);
 

@@ -35,7 +35,7 @@ pub(super) struct RecentBodies {
 }
 
 fn size((_, body): &(u32, StoredContent)) -> usize {
-    // The length of facts is a flat rate.
+    // For facts, `len` is only a fixed estimate, so use the encoded size.
     let bytes =
         if matches!(body, StoredContent::Facts(_)) { codec::size(body) } else { body.len() };
     size_of::<(u32, StoredContent)>() + bytes
@@ -70,8 +70,8 @@ impl RecentBodies {
         record.together.iter().find(|(number, _)| *number == n).map(|(_, body)| body)
     }
 
-    /// Drops those of some bodies that are in memory, by the rules of the store, and leaves the others in the list. Returns the
-    /// records that are gone.
+    /// Drops the bodies in `dropped` that are in memory, by the same rules as the store, and leaves the others in the
+    /// list. Returns the records that were removed.
     pub(super) fn drop_bodies(&mut self, dropped: &mut Vec<BodyPosition>) -> Vec<BodyPosition> {
         let mut changed = BTreeSet::new();
         dropped.retain(|&(index, n)| {

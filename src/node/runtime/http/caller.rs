@@ -11,7 +11,6 @@ use tokio_util::sync::CancellationToken;
 pub struct Caller {
     /// Tells the listener that the client has authenticated. The argument is `leave_signal`.
     pub on_proof: Arc<dyn Fn(&CancellationToken) + Send + Sync>,
-    /// The address of the client.
     pub address: SocketAddr,
     /// Cancelled when a waiting request must be answered now: the node stops, or other clients need the place.
     pub leave_signal: CancellationToken,

@@ -34,7 +34,6 @@ pub use trust::{Authorities, trusted};
 #[derive(Clone, Debug)]
 pub struct Https<B = Full<Bytes>>(Client<route::Connector, B>);
 
-/// Creates a client.
 #[must_use]
 pub fn https<B: Body<Data: Send> + Send>() -> Https<B> {
     Https(Client::builder(TokioExecutor::new()).build(route::Connector))

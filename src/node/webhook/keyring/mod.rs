@@ -37,7 +37,6 @@ pub trait Fetch<K>: Send + Sync + 'static {
     fn fetch(&self, name: &str) -> impl Future<Output = Result<Option<K>, String>> + Send;
 }
 
-/// The limits of a keyring.
 #[derive(Clone, Copy, Debug)]
 pub struct KeyringLimits {
     /// How long a key is used before it is fetched again.
@@ -75,10 +74,8 @@ impl KeyringLimits {
     }
 }
 
-/// The result of a lookup.
 #[derive(Debug, PartialEq, Eq)]
 pub enum KeyLookup<K> {
-    /// The key.
     Known(Arc<K>),
     /// There is no such key, so the signature is forged.
     Unknown,
