@@ -59,12 +59,10 @@ pub(super) async fn compare(node: &Node, shops: &DemoShops) -> Result<Difference
 }
 
 impl Differences {
-    /// Returns true if there are no differences.
     pub(super) const fn are_none(&self) -> bool {
         self.lost.is_empty() && self.doubled.is_empty()
     }
 
-    /// The number of differences.
     pub(super) const fn count(&self) -> usize {
         self.lost.len() + self.doubled.len()
     }

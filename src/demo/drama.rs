@@ -163,7 +163,7 @@ impl<'a> Drama<'a> {
         story.tell(&format!(
             "Somebody raises a quantity by hand at {shop}. stockraft will set it back."
         ));
-        // If no leader takes this request, the regular reading finds the edit.
+        // If no leader accepts this request, the periodic reading finds the edit.
         let _ = nodes.steady().call("POST", &format!("/v1/channels/{shop}/reconcile"), None).await;
     }
 

@@ -170,7 +170,7 @@ async fn act(
             _ = seconds.tick(), if nodes.has_majority() => {
                 offers.look(shops);
                 movements.follow(nodes, shops, &mut offers).await;
-                // The next look repeats a failed one.
+                // If this check fails, the next one repeats it.
                 let _ = alarms.look(nodes, shops).await;
                 story.go_on(nodes, shops, &mut offers).await;
                 supplier::restock(nodes, shops, &mut offers, options.units()).await
@@ -225,7 +225,6 @@ fn numbers(products: u64) -> impl Iterator<Item = u64> {
     (0..products).chain([SIGNED_NUMBER])
 }
 
-/// The SKU of a T-shirt.
 fn sku(n: u64) -> String {
     if n == SIGNED_NUMBER { SIGNED.into() } else { format!("TEE-{n:02}") }
 }

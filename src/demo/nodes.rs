@@ -48,7 +48,6 @@ fn policies(shops: &DemoShops) -> String {
     )
 }
 
-/// The running nodes.
 pub(super) struct Nodes {
     all: Vec<Node>,
     /// The node that was killed last.
@@ -183,7 +182,6 @@ impl Nodes {
         verified.is_some() && verified == audits.pointer("/verification/listings")
     }
 
-    /// The current leader.
     pub(super) async fn leader(&self) -> Option<usize> {
         leader_of(&self.all.iter().collect::<Vec<_>>()).await
     }

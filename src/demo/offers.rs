@@ -155,7 +155,7 @@ impl Offers {
         }
     }
 
-    /// Offers whose quantity is wrong, if nothing is on its way.
+    /// The offers whose quantity is wrong, assuming that no webhook or push is in flight.
     pub(super) fn wrong_at_rest(&mut self, shops: &DemoShops) -> Vec<WrongOffer> {
         self.begin();
         self.look(shops);

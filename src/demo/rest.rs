@@ -17,7 +17,7 @@ use super::visitor::Influence;
 use super::{books, supplier, verdict};
 use runtime::terminal::print_line;
 
-/// The longest wait, usually, and on a busy machine or with late webhooks.
+/// The timeout of the wait. `MOST_BUSY` applies on a busy machine or with late webhooks.
 const MOST: Duration = Duration::from_secs(150);
 const MOST_BUSY: Duration = Duration::from_secs(360);
 /// The longest wait for results that the visitor's changes may have made impossible.

@@ -227,7 +227,6 @@ impl DemoShops {
         })
     }
 
-    /// The number of orders in all shops.
     pub(super) fn orders(&self) -> u64 {
         self.tallies().map(|tally| tally.orders).sum()
     }
@@ -277,7 +276,7 @@ impl DemoShops {
     /// Raises a quantity in the first shop, as a person does on its pages. Returns the shop's name.
     pub(super) fn edit_by_hand(&self) -> Option<String> {
         let (shop, sku) = (self.shops.first()?, sku(EDITED));
-        // Units within the shop's buffer exist, so none can be sold twice before the edit is found.
+        // The added units are within the shop's buffer, so they exist. None can be oversold before the edit is found.
         shop.set_available(&sku, shop.available(&sku)? + BUFFER - 1).ok().map(|()| name(shop))
     }
 
@@ -310,7 +309,6 @@ impl DemoShops {
         }
     }
 
-    /// Stops all shops.
     pub(super) async fn close(&self) {
         for shop in &self.shops {
             shop.shutdown().await;

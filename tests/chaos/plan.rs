@@ -34,7 +34,6 @@ pub(crate) enum Loss {
     CutOff,
 }
 
-/// One fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
     Kill(Whom),

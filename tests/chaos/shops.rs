@@ -67,7 +67,6 @@ impl Shop {
         Self(SimulatedShop::start(options).await.unwrap())
     }
 
-    /// The name of its channel.
     pub(crate) fn name(&self) -> &str {
         &self.options().name
     }
@@ -108,7 +107,7 @@ impl Shop {
         !self.is_by_sku()
     }
 
-    /// Whether it takes a quantity only in the place of the one that it shows.
+    /// Returns true if it supports compare-and-set.
     pub(crate) fn compares(&self) -> bool {
         self.options().kind == ShopKind::Shopify
     }

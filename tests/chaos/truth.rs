@@ -37,8 +37,8 @@ pub(crate) async fn check_oversold(world: &World, node: &Node) -> i64 {
     oversold
 }
 
-/// Waits until every store shows the right quantities for the units that exist, but for the store that may still list
-/// orders. Returns the number of offers.
+/// Waits until every store shows the right quantities for the units that exist. Skips `still_lists`, a store that may
+/// list further orders. Returns the number of offers.
 pub(crate) async fn check(world: &World, still_lists: Option<&str>) -> usize {
     let mut wrong = wrong_offers(world, still_lists);
     let rest = async {

@@ -216,8 +216,8 @@ pub struct Traffic {
 }
 
 impl Traffic {
-    /// Starts the senders. Each sends one order after another to one of these doors: some orders twice or three times
-    /// and to several nodes, some with a refund before or after them, some with a forged signature.
+    /// Starts the senders. Each sends one order after another to one of these addresses: some orders twice or three
+    /// times and to several nodes, some with a refund before or after them, some with a forged signature.
     pub fn start<D: Into<Door> + Copy>(book: &Book, doors: &[D], senders: u64) -> Self {
         Self::paced(book, &Doors::new(doors), senders, PACE, &Http::new())
     }

@@ -23,13 +23,14 @@ pub fn faketime() -> Option<PathBuf> {
 }
 
 impl Node {
-    /// Makes it possible to set the clock of this node's next processes, which take each jump for time that has passed.
+    /// Makes it possible to set the clock of this node's next processes. They trust the clock, and treat each jump as
+    /// elapsed time.
     pub fn with_clock(&mut self, faketime: &Path) {
         self.with_guarded_clock(faketime);
         self.env.push(("STOCKRAFT_TRUST_CLOCK".into(), "1".into()));
     }
 
-    /// The same for processes that doubt a jump, as they do by default.
+    /// Makes it possible to set the clock of this node's next processes. They distrust a jump, which is the default.
     pub fn with_guarded_clock(&mut self, faketime: &Path) {
         self.set_clock(0);
         let set = [

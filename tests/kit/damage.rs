@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use crate::{Node, random};
 
-/// A kind of damage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Harm {
     /// One bit flips.
@@ -19,7 +18,6 @@ pub enum Harm {
 }
 
 impl Harm {
-    /// All kinds.
     pub const ALL: [Self; 4] = [Self::Flip, Self::Zero, Self::Truncate, Self::Delete];
 
     /// Damages a file at a random place before its padding.

@@ -55,7 +55,7 @@ pub struct Report {
 }
 
 impl Holders {
-    /// Starts `clients` clients. They ask at any of these doors for units of these SKUs, one SKU after the other.
+    /// Starts `clients` clients. They request units of these SKUs at any of these addresses, one SKU after the other.
     pub fn start(clients: u64, skus: &[String], each: usize, doors: &Doors, http: &Http) -> Self {
         let world = Arc::new(World {
             skus: skus.to_vec(),
@@ -86,7 +86,6 @@ impl Holders {
         until_true("clients go on", async || self.done() >= target).await;
     }
 
-    /// Stops all clients.
     pub async fn stop(self) -> Report {
         self.world.stop.store(true, Ordering::SeqCst);
         let mut units: BTreeMap<String, Units> = BTreeMap::new();

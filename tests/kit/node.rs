@@ -53,7 +53,6 @@ impl Node {
         self.driven.runs()
     }
 
-    /// The id of its process.
     pub fn process(&self) -> Option<u32> {
         self.driven.process()
     }

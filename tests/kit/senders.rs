@@ -46,7 +46,6 @@ pub enum Scheme {
 /// One channel and its sender.
 #[derive(Clone, Copy, Debug)]
 pub struct Sender {
-    /// The channel's name.
     pub name: &'static str,
     /// The channel's kind in the config.
     pub kind: &'static str,
@@ -213,7 +212,6 @@ impl Sender {
 }
 
 impl Sent {
-    /// The value of a header.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }

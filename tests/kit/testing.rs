@@ -127,13 +127,13 @@ impl Node {
         ticks.sum::<f64>() / 100.0
     }
 
-    /// Writes another config, and has it read: SIGHUP.
+    /// Writes another config, and reloads it with SIGHUP.
     pub fn reload(&self, config: &str) {
         write_private(&self.dir.join("node.toml"), config);
         self.signal(Signal::HUP).unwrap();
     }
 
-    /// SIGSTOP: it is there and does nothing.
+    /// SIGSTOP: the process is suspended.
     pub fn freeze(&self) {
         self.signal(Signal::STOP).unwrap();
     }

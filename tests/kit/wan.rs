@@ -109,9 +109,7 @@ pub struct Link {
 pub struct Counts {
     /// Packets that arrived.
     pub carried: AtomicU64,
-    /// Packets that were lost.
     pub lost: AtomicU64,
-    /// Packets that were sent twice.
     pub doubled: AtomicU64,
     /// Packets that met a cut link.
     pub cut: AtomicU64,

@@ -138,7 +138,6 @@ impl SimPlan {
     }
 }
 
-/// The result of a run.
 struct RunResult {
     plan: SimPlan,
     broken: Option<BrokenInvariant>,

@@ -28,7 +28,6 @@ pub(super) const SKEW_MAX: i64 = 5_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct BrokenInvariant {
-    /// Name of the invariant.
     pub(super) invariant: &'static str,
     /// The violation in words.
     pub(super) how: String,
@@ -65,7 +64,7 @@ pub(super) struct World {
     pub(super) log: SimLog,
     nodes: Vec<SimNode>,
     pub(super) markets: Vec<Market>,
-    /// The marketplaces of a run for the judge, which has no others.
+    /// The marketplaces of a run that judges offers. Such a run has no others.
     pub(super) storefronts: Option<Storefronts>,
     pub(super) book: SimJournal,
     pub(super) jobs: Jobs,

@@ -212,11 +212,12 @@ async fn blocked(story: &mut Story<'_>) -> Result<(), ShopError> {
     Ok(())
 }
 
-/// No shipment lifts the offer above the stock. After the first one, an account that deducts leaves no more room.
+/// No shipment raises the offer above the stock. If the account deducts shipped units, the node holds no units back
+/// after the first shipment.
 async fn shipments(story: &mut Story<'_>) -> Result<(), ShopError> {
     let (shop, sku) = (story.shop(Walmart), story.sku());
     let (first_room, second_room) = match shop.options().walmart_shipped {
-        // The ordinary days may have ended the room already.
+        // The node may have stopped holding units back during the ordinary days.
         ShippedUnits::Deducted => (0..=2, 0..=0),
         ShippedUnits::Resold => (2..=2, 2..=2),
     };

@@ -19,10 +19,10 @@ const WATCHED_FOR: Millis = 20 * MINUTE;
 /// The time within which a poll finds an order's change, and the offers show it.
 const POLLED_WITHIN: Millis = 11 * MINUTE;
 
-/// An order for whose units Walmart's offer may leave room.
+/// An order whose units the node may hold back from Walmart's offer.
 struct WalmartOrder {
     order: Order,
-    /// When that room ends, once the order is shipped or cancelled.
+    /// The time until which they may be held back. Set once the order is shipped or cancelled.
     until: Option<Millis>,
 }
 
@@ -143,7 +143,8 @@ impl<'a> Offers<'a> {
         self.record_shown(shop, sku);
     }
 
-    /// Gives the oracle an offer's quantity. The room that Walmart's offer leaves for unshipped units counts as on sale.
+    /// Gives the oracle an offer's quantity. Units that are held back from Walmart's offer for unshipped orders count
+    /// as on sale.
     fn record_shown(&mut self, shop: usize, sku: &str) {
         let orders = self.walmart_orders.get(sku).into_iter().flatten();
         let room: Units = orders
@@ -155,7 +156,7 @@ impl<'a> Offers<'a> {
         self.record(sku, &StockEvent::Set { channel: self.name(shop), quantity });
     }
 
-    /// Updates that room, which follows the stock even without a push.
+    /// Updates the units that are held back from Walmart's offer. They follow the stock even without a push.
     fn record_room(&mut self, sku: &str) {
         if let Some(shop) = self.walmart_orders.get(sku).map(|orders| orders[0].order.shop) {
             self.record_shown(shop, sku);
@@ -223,9 +224,9 @@ impl<'a> Offers<'a> {
     /// The delay of a shop's webhooks.
     fn webhook(&self, kind: ShopKind) -> Webhook {
         match self.down.filter(|down| *down == kind) {
-            // They wait in a queue, which no poll can overtake now.
+            // The shop's webhooks wait in a queue, and no poll can overtake them now.
             Some(ShopKind::WooCommerce) => Webhook::Late(MINUTE),
-            // They lack the order's status, so the order must be fetched.
+            // eBay's notifications lack the order's status, so the order must be fetched.
             Some(ShopKind::Ebay) => Webhook::Lost,
             _ => Webhook::Prompt,
         }

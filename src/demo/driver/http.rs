@@ -17,7 +17,7 @@ use serde_json::Value;
 /// Timeout for one answer.
 const ANSWER: Duration = Duration::from_secs(20);
 
-/// The address of a listener. A port alone is one of this machine.
+/// The address of a listener. A bare port number means loopback.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Door(pub SocketAddr);
 
@@ -40,19 +40,14 @@ pub struct Http {
     patience: Duration,
 }
 
-/// The answer of a node.
 #[derive(Clone, Debug)]
 pub struct Answer {
-    /// The HTTP status.
     pub status: u16,
-    /// All headers.
     pub headers: HeaderMap,
-    /// The whole body.
     pub body: Bytes,
 }
 
 impl Answer {
-    /// The body as text.
     pub fn text(&self) -> String {
         String::from_utf8_lossy(&self.body).into_owned()
     }

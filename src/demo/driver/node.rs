@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use crate::http::{Answer, Door, Http};
 
-/// Timeout for everything that may be slow, but not wrong.
+/// The timeout of operations that may be slow on a healthy node.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A token of a node's API.
@@ -46,9 +46,7 @@ pub struct Node {
     pub program: PathBuf,
     /// Its id in the cluster.
     pub id: u64,
-    /// The name of its region.
     pub region: String,
-    /// The name of its cluster.
     pub cluster: &'static str,
     /// The address at which it listens.
     pub address: Ipv4Addr,
@@ -72,7 +70,6 @@ pub struct Node {
     pub channels: String,
     /// Tables that are added to its config, after the channels.
     pub more: String,
-    /// Environment variables of its process.
     pub env: Vec<(String, String)>,
     /// The limit on its open files, if it is not that of this process.
     pub files_max: Option<u64>,
@@ -198,12 +195,10 @@ impl Node {
         self.child.is_some()
     }
 
-    /// The id of its process.
     pub fn process(&self) -> Option<u32> {
         self.child.as_ref().map(Child::id)
     }
 
-    /// Sends a signal to its process.
     pub fn signal(&self, signal: Signal) -> io::Result<()> {
         let child = self.child.as_ref().ok_or_else(|| io::Error::other("it does not run"))?;
         Ok(kill_process(Pid::from_child(child), signal)?)
@@ -368,7 +363,7 @@ pub async fn within<T>(timeout: Duration, mut ask: impl AsyncFnMut() -> Option<T
     }
 }
 
-/// A command that does not inherit what this machine says of tokens, nodes and logging.
+/// A command that does not inherit the environment variables for the token, the node and logging.
 pub fn isolated(program: &Path) -> Command {
     let mut command = Command::new(program);
     for name in ["STOCKRAFT_TOKEN", "STOCKRAFT_NODE", "STOCKRAFT_LOG", "STOCKRAFT_LOG_FORMAT"] {

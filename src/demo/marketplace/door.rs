@@ -27,7 +27,8 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{history::Arrival, options::Outage, random::Random};
 
-/// It also ends idle connections. In virtual time, whole seconds would end one just when a poll uses it.
+/// The timeout for reading a request's header, which also closes idle connections. In virtual time, a whole number of
+/// seconds would close a connection just when a poll uses it.
 const HEADER_READ_MAX: Duration = Duration::from_millis(30_437);
 const BACKLOG: u32 = 1024;
 /// The pause before a port that was taken is tried again.

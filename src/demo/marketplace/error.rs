@@ -9,9 +9,7 @@ pub enum ShopError {
     /// The address could not be listened on.
     #[error("cannot listen on {address}")]
     Listen {
-        /// The address asked for.
         address: SocketAddr,
-        /// The error of the operating system.
         #[source]
         source: io::Error,
     },
@@ -21,7 +19,6 @@ pub enum ShopError {
     /// A field of [`ShopOptions`](crate::ShopOptions) has a value that makes no sense.
     #[error("option {field}: {reason}")]
     Options {
-        /// The name of the field.
         field: &'static str,
         /// What is wrong with it.
         reason: String,

@@ -15,7 +15,6 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-/// A request as the fake server received it.
 #[derive(Clone, Debug)]
 pub struct FakeRequest {
     pub method: Method,
@@ -32,7 +31,6 @@ impl FakeRequest {
         self.headers.get(name).map_or("", |value| value.to_str().unwrap())
     }
 
-    /// The body as JSON.
     #[must_use]
     pub fn json(&self) -> serde_json::Value {
         serde_json::from_slice(&self.body).unwrap()
@@ -73,7 +71,6 @@ impl Fake {
     }
 }
 
-/// Builds a response with this status and body.
 pub fn reply_with(status: u16, body: impl Into<Bytes>) -> Response<Full<Bytes>> {
     Response::builder().status(status).body(Full::new(body.into())).unwrap()
 }

@@ -12,7 +12,6 @@ use crate::clock::Millis;
 /// A call that arrived, with any result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Arrival {
-    /// The time of the call.
     pub at: Instant,
     /// The epoch in the header `stockraft-epoch`, if the call has it.
     pub epoch: Option<u64>,

@@ -49,7 +49,6 @@ pub struct LoadPlan {
 /// The result of a run.
 #[derive(Clone, Debug)]
 pub struct LoadReport {
-    /// Answers by status.
     pub by_status: BTreeMap<u16, u64>,
     /// Webhooks without an answer.
     pub failed: u64,

@@ -35,7 +35,6 @@ impl Default for Costs {
 /// A fault of a service's API. It lasts until another one is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Outage {
-    /// No outage.
     #[default]
     None,
     /// The service waits this long, then carries out the call and answers.

@@ -10,7 +10,6 @@ use rand_xoshiro::rand_core::{Rng as _, SeedableRng as _};
 pub struct Random(SplitMix64);
 
 impl Random {
-    /// Creates a stream from a seed.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self(SplitMix64::seed_from_u64(seed))

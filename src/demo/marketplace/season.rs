@@ -48,7 +48,6 @@ pub struct Season {
     pub events: Vec<(u64, Happening)>,
 }
 
-/// The name of a SKU.
 #[must_use]
 pub fn sku_name(sku: usize) -> String {
     format!("SKU-{:02}", sku + 1)

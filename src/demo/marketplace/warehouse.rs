@@ -27,7 +27,6 @@ struct WarehouseInner {
 /// The units of one SKU, and their changes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Bin {
-    /// The opening stock.
     pub opening: i64,
     /// Received units, without scrapped ones.
     pub received: i64,

@@ -21,10 +21,10 @@ pub(crate) struct PendingChange {
     fewer: Units,
     /// The sum of later increases of the target, 0 or more.
     more: Units,
-    /// The units of untold events since the change.
+    /// The units of the events since the change that the hub cannot know yet.
     leeway: Leeway,
     /// True if no hub could have been in time: the channel was down, a push got no answer or was refused, or the offer
-    /// lacked only untold events.
+    /// lacked only events that the hub could not know.
     pub(crate) is_excused: bool,
 }
 
@@ -44,15 +44,15 @@ impl PendingChange {
         self.leeway = self.leeway.plus(leeway);
     }
 
-    /// Records the units of earlier increases that are still due. A change cannot hasten them while the hub cannot know it, or
-    /// while a raise `is_unanswered`: sent again, it could land twice.
+    /// Allows the offer to lack the units of earlier increases that are still pending. This applies while the hub
+    /// cannot know of this change, or while a raise `is_unanswered`, because a repeated raise could be applied twice.
     pub(crate) fn follows_increase(&mut self, units: Units, is_unanswered: bool) {
         if (self.leeway != Leeway::default() || is_unanswered) && units > 0 {
             self.leeway.fewer += units;
         }
     }
 
-    /// Excuses the change if a shown quantity lacks only untold events.
+    /// Excuses the change if a shown quantity lacks only events that the hub cannot know yet.
     pub(crate) fn excuse_by(&mut self, quantity: Units, held_back: Units) {
         let mut widened = self.clone();
         widened.then(-self.leeway.fewer);

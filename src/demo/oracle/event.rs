@@ -13,7 +13,6 @@ pub struct JudgedItem {
 }
 
 impl JudgedItem {
-    /// A SKU at a location.
     #[must_use]
     pub fn new(sku: &str, location: &str) -> Self {
         Self { sku: sku.into(), location: location.into() }
@@ -41,16 +40,9 @@ pub enum Webhook {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StockEvent {
     /// Stock was received.
-    Received {
-        /// The number of units.
-        units: Units,
-    },
+    Received { units: Units },
     /// Stock was received in one of the item's warehouses.
-    Stored {
-        warehouse: String,
-        /// The number of units.
-        units: Units,
-    },
+    Stored { warehouse: String, units: Units },
     /// Goods are on their way to a warehouse.
     Announced {
         warehouse: String,
@@ -70,37 +62,19 @@ pub enum StockEvent {
         units: Units,
     },
     /// A marketplace accepted an order and lowered its own offer.
-    Sold {
-        channel: String,
-        /// The number of units.
-        units: Units,
-        webhook: Webhook,
-    },
+    Sold { channel: String, units: Units, webhook: Webhook },
     /// An order was cancelled before it was shipped, or was returned.
     Cancelled {
         channel: String,
-        /// The number of units.
         units: Units,
         /// True if the marketplace raised its own offer.
         is_restocked: bool,
         webhook: Webhook,
     },
     /// A marketplace holds units for an unpaid order. It does not sell them again, and does not lower its quantity.
-    Held {
-        channel: String,
-        /// The number of units.
-        units: Units,
-        webhook: Webhook,
-    },
+    Held { channel: String, units: Units, webhook: Webhook },
     /// A hold ended. If the order was paid, the marketplace lowered its quantity. Otherwise the units are on sale again.
-    HoldEnded {
-        channel: String,
-        /// The number of units.
-        units: Units,
-        /// True if the order was paid.
-        is_paid: bool,
-        webhook: Webhook,
-    },
+    HoldEnded { channel: String, units: Units, is_paid: bool, webhook: Webhook },
     /// A shop got a copy of another channel's order, and changed its own offer by it. The stock does not change.
     Copied {
         /// The shop with the copy.
@@ -117,12 +91,12 @@ pub enum StockEvent {
         units: Units,
         webhook: Webhook,
     },
-    /// Something looks like a change of the stock, until the channel's orders show that it is none.
+    /// An apparent change of the stock, which the channel's orders later disprove.
     Misleading {
         channel: String,
         /// The units by which the stock seems to have changed.
         units: Units,
-        /// The webhook that tells the truth. Without one, a poll does.
+        /// The webhook that disproves the change. If it is lost, a poll does.
         webhook: Webhook,
     },
     /// The marketplace changed an offer on request of an API client.
@@ -144,7 +118,6 @@ pub enum StockEvent {
     /// a raise of its offer could put the units on sale twice.
     NotRestocked {
         channel: String,
-        /// The number of units.
         units: Units,
         /// The time by which readings lag.
         for_ms: Millis,

@@ -60,13 +60,13 @@ pub(crate) struct Untold {
 pub(crate) enum UnreadEdit {
     /// The offer was raised. Offers must be right within this time of the reading.
     Raise(Millis),
-    /// The offer was lowered, with the same time.
+    /// The offer was lowered. Offers must be right within this time of the reading.
     Fall(Millis),
     /// The offer was lowered by mistake. If that is hidden from the hub, both numbers are right until a person answers.
     Mistake,
 }
 
-/// The untold events of one item.
+/// The events of one item that the hub cannot know yet.
 #[derive(Debug, Default)]
 pub(crate) struct UntoldEvents(Vec<Untold>);
 

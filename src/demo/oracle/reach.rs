@@ -15,7 +15,7 @@ const OVERSOLD_SHARED_PPM: u64 = 1_500;
 const TURNED_AWAY_SHARED_PPM: u64 = 1_000;
 /// After this time without events, polls and readings have found everything that needs no person.
 const ALL_FOUND_MS: Millis = FOUND_MS;
-/// After this time without events, only offers may be wrong about which the hub was never told.
+/// After this time without events, an offer may only be wrong because of an event that was never reported to the hub.
 const ALL_TOLD_MS: Millis = 60_000;
 /// Like [`ALL_TOLD_MS`], for runs without faults.
 const CALM_MS: Millis = 30_000;

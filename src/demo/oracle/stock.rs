@@ -128,8 +128,8 @@ impl Offer {
         self.changes.iter_mut().for_each(|change| change.is_excused = true);
     }
 
-    /// How many units of sales since a time no reading can show. The order of an overwritten sale explains the units
-    /// of another: an earlier one, or one before the next reading.
+    /// The units of sales since a time that no reading can show. When a push overwrites a sale, that sale's order seems
+    /// to explain the missing units of another sale: an earlier one, or one before the next reading.
     pub(crate) fn hidden_since(&self, since: Millis) -> Units {
         let pushes = self.overwritten.iter().filter(|(at, _)| since <= at + SALE_MS);
         pushes.map(|(_, units)| units).sum()
@@ -301,7 +301,8 @@ impl TrueStock {
         self.losses.push((at, units));
     }
 
-    /// Records newly committed units as lost if the channel has not sold them here. They are of a sale without a location.
+    /// Records newly committed units as lost if the channel has not sold them here. Such units belong to a sale whose
+    /// location is not known yet.
     pub(crate) fn committed(&mut self, at: Millis, channel: &str, units: Units) {
         let seller = self.warehouses.as_ref().and_then(|all| all.sellers.get(channel));
         let unsold = seller.map_or(0, |of| of.committed.values().sum::<Units>() - of.sold);
@@ -360,7 +361,7 @@ impl TrueStock {
         let units = overwritten - untold - offer.hidden_since(at);
         if units > 0 {
             offer.overwritten.push((at, units));
-            // Their orders pass for a decrease that was read just before.
+            // The hub takes the orders of these sales for the cause of a decrease that it read just before.
             let edits = self.untold.of_channel(at, channel);
             edits.filter(|event| event.is_mistake).for_each(Untold::wait_for_answer);
         }
@@ -449,7 +450,8 @@ impl TrueStock {
         let since = offer.and_then(|offer| offer.above_since).unwrap_or(at);
         let own = offer.and_then(|offer| offer.above_cause);
         let above = self.above(policy, channel) - self.sold_lately(at, channel).0;
-        // The offer of a busy SKU is above the stock for long, and yet no sale is older than its time window.
+        // The offer of a busy SKU can stay above the stock for long, although each sale is still within its time
+        // window.
         let is_recent = at <= since + SALE_MS || above <= 0;
         let judged = (!policy.is_split()).then_some(channel);
         let untold = self.untold.leeway(at, judged).more;

@@ -133,7 +133,6 @@ pub struct Figures {
     /// The number of changes that were late when the hub could not do better: the channel was down, a push got no
     /// answer or was refused, or only the units of untold events were lacking.
     pub late_excused: u64,
-    /// Units sold.
     pub sold: Units,
     /// Units sold beyond stock.
     pub oversold: BTreeMap<OversellCause, Units>,
@@ -285,7 +284,6 @@ pub struct WrongAtRest {
     pub after_ms: Millis,
     /// The number of offers that were checked.
     pub offers: usize,
-    /// The wrong ones.
     pub wrong: Vec<WrongOffer>,
 }
 

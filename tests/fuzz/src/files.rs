@@ -7,7 +7,7 @@ use state::limits::QUANTITY_MAX;
 
 pub(crate) fn any(input: &[u8]) {
     let text = String::from_utf8_lossy(input);
-    // A guard must not change a name.
+    // Escaping a name for a spreadsheet cell must be reversible.
     let cell = name::guarded(&text);
     assert!(cell == text || name::unguarded(&cell) == Some(&text), "{text:?}");
     let sheet = [Sheet { name: "one".into(), csv: text.to_string() }];

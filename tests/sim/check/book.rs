@@ -12,13 +12,13 @@ pub(crate) struct SentDelivery {
     pub(crate) promised: bool,
     /// True if a node may have accepted it.
     pub(crate) possible: bool,
-    /// The nodes whose disks alone keep the promise.
+    /// The nodes that answered 200 with the delivery only on their own disk.
     pub(crate) kept_by: BTreeSet<usize>,
     /// The order line that only this delivery reports.
     pub(crate) line: Option<LineId>,
 }
 
-/// A moment in both times.
+/// A moment in cluster time and in true time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SimMoment {
     /// Cluster time.
@@ -81,7 +81,8 @@ impl SimJournal {
         self.ended + self.held.values().map(|held| held.taken(now)).sum::<i64>()
     }
 
-    /// Records that a node's disk is destroyed. Promises of this node alone that are not committed are void.
+    /// Records that a node's disk is destroyed. An uncommitted delivery that only this node stored no longer counts as
+    /// promised.
     pub(crate) fn disk_lost(&mut self, n: usize, is_agreed: impl Fn(&str) -> bool) {
         for (id, sent) in &mut self.sent {
             if sent.kept_by.contains(&n) && !is_agreed(id) {

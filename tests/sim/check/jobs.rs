@@ -56,7 +56,8 @@ struct WorkersView {
     finished: Option<Finished>,
     /// True if an ack had no answer, so that the message may be finished.
     doubtful: bool,
-    /// True if an operator retried the message: its attempts count anew, and it has lost its turn.
+    /// True if an operator retried the message. Its attempts count from zero, and it loses its position in its key's
+    /// order.
     redriven: bool,
 }
 
@@ -72,7 +73,7 @@ struct Lease {
 /// A worker was told that a message is finished.
 #[derive(Clone, Copy)]
 struct Finished {
-    /// The lease for which it was told.
+    /// The lease whose ack got that response.
     by: u64,
     answered: AnswerPlace,
 }
@@ -361,7 +362,7 @@ impl Jobs {
         Ok(())
     }
 
-    /// How many messages were given up, by a state.
+    /// The number of the topic's dead letters, in all groups.
     pub(crate) fn given_up(data: &Data) -> usize {
         let groups = data.queue.topic(TOPIC).into_iter().flat_map(|topic| topic.groups.values());
         groups.map(|group| group.dead.len()).sum()

@@ -1,5 +1,5 @@
-//! Deadlines. A node that is up, connected and has a leader must be prompt. Only minutes without any obstacle count,
-//! and a task must be done within a number of them.
+//! Deadlines. A node that is up, connected and has a leader must be prompt. Deadlines count only *clear minutes*:
+//! minutes in which no fault blocks the task.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use connectors::key;
 
 /// Clear minutes within which a delivery that was answered 200 must be committed.
 const AGREED_WITHIN: u64 = 10;
-/// Clear minutes within which a channel must show less. A channel with feeds needs more.
+/// Clear minutes within which a channel must show a lowered quantity. A channel with feeds needs more.
 const TOLD_WITHIN: u64 = 20;
 const TOLD_BY_FEED_WITHIN: u64 = 60;
 
@@ -61,7 +61,7 @@ impl World {
         self.late_deliveries();
     }
 
-    /// The current moment, in both times.
+    /// The current moment, in cluster time and in true time.
     pub(crate) fn moment(&self) -> SimMoment {
         SimMoment { agreed: self.agreed_now(), truly: self.now }
     }

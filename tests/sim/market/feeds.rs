@@ -31,8 +31,8 @@ use runtime::task;
 
 /// Most rows of a feed.
 pub(crate) const ROWS_MAX: usize = 5;
-/// Time after which a submitted feed has certainly ended. It is shorter than the time for which the ledger counts with
-/// a feed.
+/// Time after which a submitted feed has certainly ended. It is shorter than the time for which the ledger expects that
+/// a feed may still be applied.
 const THROUGH_MS: u64 = FEED_KEEP_MS - 2 * MINUTE_MS;
 /// Time between two feeds that the marketplace allows.
 const LIMITED_MS: u64 = MINUTE_MS;

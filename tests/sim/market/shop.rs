@@ -106,8 +106,8 @@ impl Market {
             .map_or(0, |order| order.modified_ms.cast_unsigned())
     }
 
-    /// One of the webhooks about a change of an order: the one about the change alone, or the one with the whole order. A
-    /// node must do with either.
+    /// One of the webhooks about a change of an order: the one about the change alone, or the one with the whole order.
+    /// Either must be enough for a node.
     pub(crate) fn order_webhook(
         &mut self,
         change: ShopChange,

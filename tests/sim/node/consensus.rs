@@ -430,7 +430,7 @@ fn fate(world: &mut World, local: bool) -> (ProposalFate, Duration, Duration) {
     let one_way = world.distance / 2;
     let mut there = match (local, one_way.is_zero()) {
         (true, _) => Duration::ZERO,
-        // Shops are judged on what a connection does usually: it keeps the order.
+        // Runs that judge offers use a constant delay, so that proposals stay in order as on a normal connection.
         (false, true) if world.storefronts.is_some() => USUAL_WAY,
         (false, true) => world.between(20, 60),
         (false, false) => one_way,

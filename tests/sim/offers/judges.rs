@@ -5,7 +5,8 @@ use oracle::{Judge, JudgedItem, SellingChannel, SharingPolicy, StockEvent, Verdi
 use super::kinds::{KINDS, StorefrontKind, judged_as, judged_channels, offers};
 use super::warehouses::Layout;
 
-/// The minute until the next poll, the seconds until an order is listed, and those of the poll and the push.
+/// The time within which a poll finds a lost webhook: a minute until the next poll, plus some seconds to list the
+/// order, to poll and to push.
 const POLLED_WITHIN_MS: u64 = 70_000;
 
 /// The judges of one run.

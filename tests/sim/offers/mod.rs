@@ -97,7 +97,7 @@ struct Scene {
     layout: Layout,
     /// The seconds between two scheduled audits.
     audit_every: u32,
-    /// True if the yardstick replaces the nodes.
+    /// True if the baseline hub replaces the nodes.
     is_plain: bool,
 }
 

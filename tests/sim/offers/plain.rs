@@ -1,4 +1,4 @@
-//! The yardstick: a simple hub that sets the newest target at each event, and never reads.
+//! The baseline: a simple hub that sets the newest target at each event, and never reads.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

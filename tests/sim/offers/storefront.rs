@@ -1,4 +1,4 @@
-//! The marketplaces of a run for the judge, which gets all their events.
+//! The marketplaces of a run that judges offers. The judge gets all their events.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -54,12 +54,11 @@ pub(crate) struct Storefronts {
     pub(super) story: Option<Vec<(u64, String)>>,
     /// True while customers buy and cancel.
     pub(super) is_selling: bool,
-    /// What goes wrong.
     pub(super) troubles: Troubles,
     pub(super) layout: Layout,
     /// True once the shops had the time to get their opening stock. Until then they refuse no quantity.
     pub(super) is_stocked: bool,
-    /// The yardstick, if it replaces the nodes.
+    /// The baseline hub, if it replaces the nodes.
     pub(super) plain: Option<PlainHub>,
     /// The findings of the nodes' audits, in words.
     pub(super) findings: Vec<String>,
@@ -210,7 +209,6 @@ impl Storefront {
         self.order(id)
     }
 
-    /// An order by its id.
     pub(super) fn order(&self, id: u64) -> Option<StorefrontOrder> {
         StorefrontOrder::of(self.kind, self.book.orders.get(&id)?, *self.placed.get(&id)?)
     }
@@ -568,7 +566,7 @@ impl Storefronts {
 }
 
 impl World {
-    /// The marketplaces of a run of this kind.
+    /// The marketplaces of a run that judges offers.
     pub(super) fn fronts(&mut self) -> &mut Storefronts {
         #[expect(clippy::expect_used, reason = "only runs with them ask for them")]
         self.storefronts.as_mut().expect("the run has storefronts")

@@ -1,4 +1,4 @@
-//! The options and the output of a run for the judge.
+//! The options and the output of a run that judges offers.
 
 use std::time::Duration;
 
@@ -48,7 +48,7 @@ pub(crate) struct OfferOptions {
 }
 
 impl OfferOptions {
-    /// One scene for each row of the product. `is_calm` leaves out those with troubles.
+    /// One scene for each combination of the options. `is_calm` leaves out those with troubles.
     fn scenes(&self, seed: u64, is_calm: bool) -> Vec<Scene> {
         let seconds = self.minutes.max(1) * 60;
         let mut scenes = Vec::new();
@@ -131,7 +131,7 @@ pub(crate) fn run(
         let verdict = of_shops(verdict);
         // A single run has too few faults for a comparison.
         let is_compared = scene.conditions().has_faults && seeds > 1 && needs_baseline(&verdict);
-        // The yardstick knows one warehouse, and no pre-orders.
+        // The baseline hub supports only one warehouse, and no pre-orders.
         if scene.layout == Layout::default() && (is_compared || !options.no_yardstick) {
             let baseline =
                 options.pool(Scene { is_plain: true, ..scene }, seeds, &mut time, say)?;

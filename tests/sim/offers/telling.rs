@@ -95,7 +95,7 @@ async fn send(sim: &Sim, shop: usize, facts: &[Fact], body: &[u8]) {
     }
 }
 
-/// Passes an order to the yardstick. Returns false if the run has nodes instead.
+/// Passes an order to the baseline hub. Returns false if the run has nodes instead.
 fn plainly(fronts: &mut Storefronts, shop: usize, order: &StorefrontOrder) -> bool {
     let Some(plain) = &mut fronts.plain else { return false };
     plain.hear(shop, order);

@@ -119,8 +119,8 @@ fn shops_show_their_warehouses_and_the_goods_on_their_way() {
     }
 }
 
-// A judge that blames a right wait fails runs by chance. With two minutes of sales, the last look falls into the first periodic
-// rebalance, whatever the seed.
+// If the judge counted a correct wait as a fault, runs would fail by chance. With two minutes of sales, the last check
+// falls into the first periodic rebalance, whatever the seed.
 #[test]
 fn raises_may_wait_for_the_lowerings_of_a_rebalance() {
     let row = "--minutes 2 --sales 1 --troubles calm --modes split --no-yardstick";
@@ -136,7 +136,8 @@ fn audits_among_sales_report_the_wrong_offers_and_no_others() {
     assert_reached(&format!("--sales 1 --audit-every 100 --troubles {troubles}"));
 }
 
-// A sale that passes for a breakage comes off twice, and one that hides a part of a delivery loses units for good.
+// A sale that is mistaken for a breakage is deducted twice. A sale that hides a part of a delivery loses units for
+// good.
 #[test]
 fn accepted_edits_create_and_lose_no_unit() {
     assert_reached("--sales 1,8 --modes shared --troubles edits");

@@ -79,8 +79,8 @@ fn a_shortened_history_fails_again_and_is_much_shorter() {
     assert_eq!(again.lines().last(), found.lines().last());
 }
 
-// With prompt webhooks, a sold unit that is put back on sale is taken off again within seconds, and the end is right in
-// any case. Only a judge of the way under faults can find it.
+// With prompt webhooks, a sold unit that is put back on sale is taken off again within seconds, and the final
+// quantities are right in any case. Only a judge that checks each push during faults can find this bug.
 #[test]
 #[ignore = "`make test-planted` runs it"]
 fn the_oracle_finds_a_raise_over_sales_whose_webhooks_are_lost() {

@@ -37,7 +37,6 @@ use crate::{
 };
 
 pub(super) const RATE_LIMIT: HeaderName = HeaderName::from_static("x-amzn-ratelimit-limit");
-/// The lifetime of an access token.
 const TOKEN_LIFE: Duration = Duration::from_secs(3600);
 const TOKEN_PATH: &str = "/auth/o2/token";
 /// The prefix of access tokens.
@@ -56,7 +55,6 @@ const ROLES: [(&str, &str); 6] = [
     (sources::PATH, "Selling Partner Insights"),
 ];
 
-/// The answer to a call.
 pub(crate) struct AmazonReply {
     pub(crate) status: u16,
     pub(crate) body: Value,

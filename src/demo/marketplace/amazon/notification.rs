@@ -17,7 +17,6 @@ use crate::{
     },
 };
 
-/// The kind of a notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NotificationKind {
     /// A change of an order, or of one item in it.

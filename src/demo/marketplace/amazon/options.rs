@@ -66,7 +66,6 @@ pub struct AmazonOptions {
     /// Times in the API are in whole seconds, as in Amazon's published examples. Two changes of an order within a
     /// second then look equally old. Keep them further apart, or switch this off.
     pub whole_seconds: bool,
-    /// The rate limits of operations.
     pub plans: UsagePlans,
     /// The product type that an update of a listing must name.
     pub product_type: String,

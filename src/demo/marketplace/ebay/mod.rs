@@ -53,7 +53,6 @@ use crate::{
 pub use inventory::offer_id;
 use token::SellerGrant;
 
-/// The lifetime of an access token.
 const TOKEN_LIFE: Duration = Duration::from_secs(7200);
 const MINUTE: u64 = 60;
 
@@ -93,8 +92,8 @@ pub struct EbayOptions {
     ///
     /// Source: error 25026 in the Inventory API.
     pub selling_limit: Option<i64>,
-    /// The item numbers of the listings that were made in Seller Hub. So were those that the Inventory API cannot have:
-    /// with an article without a SKU, or with the SKU of an earlier one.
+    /// The item numbers of the listings that were made in Seller Hub. A listing also counts as made there if the
+    /// Inventory API cannot have it: one of its items has no SKU, or the SKU of an earlier item.
     pub seller_hub: BTreeSet<u64>,
     /// The calls that the Trading API allows in a day. The other APIs have eBay's default limits.
     pub trading_calls_max: u64,

@@ -11,7 +11,6 @@ use crate::{
     },
 };
 
-/// The prefix of access tokens.
 pub(super) const PREFIX: &str = "v^1.1#i^1#";
 
 /// The account that a token acts for.

@@ -75,7 +75,6 @@ const MANNER: SendingRules = SendingRules {
 pub(crate) struct OdooWarehouse {
     /// The release of Odoo.
     version: u16,
-    /// The database's name.
     name: String,
     /// The login of the key's user.
     login: String,

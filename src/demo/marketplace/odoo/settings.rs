@@ -96,7 +96,7 @@ fn create(warehouse: &mut OdooWarehouse, book: &mut OrderBook, rule: &Value) -> 
     let nth = usize::try_from(rule.get("model_id")?.as_u64()?).ok()?;
     let (model, name) = (WATCHED.get(nth.checked_sub(1)?)?.model, rule.get("name")?.clone());
     let trigger = rule.get("trigger")?.clone();
-    // A deletion is told under the model's topic, as a change is.
+    // Deletions are sent under the model's topic, like changes. So a rule for deletions gets an unused topic.
     let topic = if trigger == "on_unlink" { "on_unlink" } else { model };
     let id = book.subscriptions.add(
         topic,

@@ -23,7 +23,6 @@ use crate::{
 /// The longest pause.
 const WAIT_MAX: Duration = Duration::from_secs(60 * 60 * 24 * 365);
 
-/// One webhook to be sent.
 pub(super) struct WebhookJob {
     /// Its number in the log.
     number: u64,

@@ -18,7 +18,7 @@ use crate::{ShopError, clock::Millis, random::Random};
 
 /// Most different SKUs in one order.
 const LINES_MAX: u64 = 3;
-/// The longest delay of customers. If the shop is later than this, it skips them.
+/// How far customers may fall behind their schedule. Customers that are later than this are skipped.
 const BACKLOG_MAX: Duration = Duration::from_secs(1);
 /// Most units of a receipt.
 const RECEIPT_MAX: u64 = 12;

@@ -148,7 +148,7 @@ pub(crate) enum Partial {
     Refunds,
     /// As `Refunds`. Orders can also be edited and shipped in parts.
     Edits,
-    /// None. Orders are paid some time after they were placed, and may be shipped in two parts.
+    /// No reductions. Orders are paid some time after they were placed, and may be shipped in two parts.
     Payments,
 }
 

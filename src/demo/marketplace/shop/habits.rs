@@ -13,7 +13,6 @@ pub struct OpenOrder {
     pub id: u64,
     /// Its id in payloads.
     pub name: String,
-    /// True if it is paid.
     pub is_paid: bool,
     /// The SKU and the unshipped units of each line.
     pub lines: Vec<(String, u32)>,

@@ -9,7 +9,6 @@ use crate::{
     history::{Attempt, WebhookProgress},
 };
 
-/// One webhook.
 #[derive(Clone, Debug, Serialize)]
 pub struct SentWebhook {
     /// The shop's own id of it. Not every kind sends one.

@@ -143,7 +143,6 @@ impl SimulatedShop {
         Ok(Self { inner })
     }
 
-    /// The address of its API.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.inner.address
@@ -155,7 +154,6 @@ impl SimulatedShop {
         format!("http://{}", self.inner.address)
     }
 
-    /// The options with which it was started.
     #[must_use]
     pub fn options(&self) -> &ShopOptions {
         &self.inner.options
@@ -191,7 +189,6 @@ impl SimulatedShop {
         self.inner.stop_changes.cancel();
     }
 
-    /// Sets the random faults.
     pub fn set_faults(&self, faults: ShopFaults) {
         self.inner.act(|state| {
             state.book.push_log.set_faults(&faults);
@@ -206,7 +203,6 @@ impl SimulatedShop {
         self.inner.arrivals.all()
     }
 
-    /// The random faults.
     #[must_use]
     pub fn faults(&self) -> ShopFaults {
         self.inner.lock().faults.clone()
@@ -449,7 +445,6 @@ impl SimulatedShop {
         self.inner.lock().book.push_log.pushes.get(skipped..).unwrap_or_default().to_vec()
     }
 
-    /// The current counters.
     #[must_use]
     pub fn stats(&self) -> Stats {
         self.inner.lock().stats

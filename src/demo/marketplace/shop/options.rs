@@ -22,7 +22,6 @@ use crate::{
     woocommerce::WoocommerceOptions,
 };
 
-/// The kind of a shop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ShopKind {
@@ -54,7 +53,6 @@ pub enum SettingManner {
 }
 
 impl ShopKind {
-    /// All of them.
     pub const ALL: [Self; 7] = [
         Self::Shopify,
         Self::Amazon,
@@ -151,7 +149,6 @@ pub struct ShopOptions {
     pub walmart_shipped: crate::walmart::ShippedUnits,
     /// The release of Odoo. Those before 19 use JSON-RPC: the shop's name is the database, and `api_id` is the login.
     pub odoo_version: u16,
-    /// The items that it sells.
     pub items: Vec<ShopItem>,
     /// The texts of listings that show more than their item's SKU, or another one.
     pub labels: BTreeMap<u64, Label>,
@@ -215,7 +212,6 @@ pub struct ShopOptions {
     pub webhooks_in_flight_max: usize,
     /// Most webhooks in the log. The oldest are dropped first.
     pub webhooks_kept_max: usize,
-    /// The random faults.
     pub faults: ShopFaults,
 }
 
@@ -406,7 +402,6 @@ pub struct ShopFaults {
     pub conflict: f64,
     /// A delivery leaves a second quant at its location, as deliveries do that end at the same time (Odoo).
     pub double_quant: f64,
-    /// Faults that only Amazon accounts have.
     pub amazon: AmazonFaults,
 }
 

@@ -1,5 +1,5 @@
-//! Listings whose id is their SKU, as at Amazon and Walmart. A renamed listing is another one there. One without a SKU,
-//! or with that of an earlier listing, cannot be named and is not listed.
+//! Listings whose id is their SKU, as at Amazon and Walmart. These marketplaces treat a renamed listing as a new one. A
+//! listing without a SKU, or with the SKU of an earlier listing, cannot be addressed and is not listed.
 
 use std::collections::BTreeSet;
 

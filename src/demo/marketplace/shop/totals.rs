@@ -37,7 +37,7 @@ impl Totals {
         self.sold - self.cancelled - self.fulfilled - self.written_off
     }
 
-    /// The same in the terms of a ledger, from which units that are written off leave like shipped ones.
+    /// These totals as a ledger counts them: written-off units count as shipped.
     #[must_use]
     pub const fn expected(&self) -> Expected {
         Expected {

@@ -21,7 +21,7 @@ impl ShopOptions {
     pub fn make_untidy(&mut self) {
         use ShopKind::{Amazon, Ebay, Generic, Odoo, Shopify, Walmart, WooCommerce};
         let mut random = Random::new(self.seed ^ name_hash("untidy"));
-        // There the SKU is the listing's id.
+        // At Amazon and Walmart, the SKU is the listing's id.
         let is_sku_free = !matches!(self.kind, Amazon | Walmart);
         let parent_first = self.items.iter().map(|item| item.listing).max().unwrap_or(0) + 1;
         let mut previous = "";

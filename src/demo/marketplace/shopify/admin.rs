@@ -175,7 +175,7 @@ impl ShopifyDesk {
             select(&payload, kind, field)?
         } else {
             stock.book.push_log.counts.reads += 1;
-            // The first argument of each query but `orders`, whose argument the schema checks.
+            // The first argument of each query is required. For `orders`, the schema checks that.
             let owed = arguments.split(',').next().filter(|name| *name != "first");
             let missing = owed.filter(|name| !field.arguments.contains_key(*name));
             if let Some(name) = missing {

@@ -11,7 +11,6 @@ pub(crate) struct CostBucket {
 }
 
 impl CostBucket {
-    /// A full bucket.
     pub(crate) fn full(costs: &Costs) -> Self {
         Self { level_milli: u64::from(costs.maximum_available) * 1000, at: None }
     }

@@ -35,7 +35,7 @@ pub(super) fn part(field: &Field, kind: FieldType, stock: &StoreStock<'_>) -> Se
     let id = field.arguments.get("id").and_then(Value::as_str);
     let id: u64 = id.and_then(|id| id.rsplit('/').next()?.parse().ok()).unwrap_or(0);
     let may_have = |order: &&ShopOrder| {
-        // The fulfilments of a shipment have its id, or one of the next.
+        // The ids of a shipment's fulfilments count up from the shipment's id.
         let rows = u64::try_from(order.shipments.len()).unwrap_or(0);
         order.refunds.iter().any(|refund| refund.id == id)
             || order.shipments.iter().any(|row| (row.id..row.id + rows).contains(&id))

@@ -25,7 +25,6 @@ pub struct ProductVariant {
 /// The body of `orders/create` and similar topics: the whole order in its current state.
 #[derive(Clone, Debug, Serialize)]
 pub struct OrderPayload {
-    /// The id of the order.
     pub id: u64,
     /// The same id in the spelling of the Admin API.
     pub admin_graphql_api_id: String,
@@ -58,7 +57,6 @@ pub struct OrderPayload {
     pub source_name: &'static str,
     /// The order's number at that channel, if an app copied it from there.
     pub source_identifier: Option<String>,
-    /// The ordered lines.
     pub line_items: Vec<LineItem>,
     /// All shipments so far.
     pub fulfillments: Vec<FulfillmentPayload>,
@@ -104,7 +102,6 @@ impl OrderPayload {
 /// One line of an order.
 #[derive(Clone, Debug, Serialize)]
 pub struct LineItem {
-    /// The id of the line.
     pub id: u64,
     /// The same id in the spelling of the Admin API.
     pub admin_graphql_api_id: String,
@@ -166,7 +163,6 @@ impl LineItem {
 /// The body of `refunds/create`, and an entry of an order's `refunds`.
 #[derive(Clone, Debug, Serialize)]
 pub struct RefundPayload {
-    /// The id of the refund.
     pub id: u64,
     /// The same id in the spelling of the Admin API.
     pub admin_graphql_api_id: String,
@@ -181,7 +177,6 @@ pub struct RefundPayload {
     pub user_id: Option<u64>,
     /// True if any line puts units back on sale.
     pub restock: bool,
-    /// The refunded lines.
     pub refund_line_items: Vec<RefundLine>,
     /// Payments. Always empty here.
     pub transactions: Vec<()>,
@@ -218,7 +213,6 @@ impl RefundPayload {
 /// One line of a refund.
 #[derive(Clone, Debug, Serialize)]
 pub struct RefundLine {
-    /// The id of the refund line.
     pub id: u64,
     /// The order line.
     pub line_item_id: u64,
@@ -263,7 +257,6 @@ impl RefundLine {
 /// The body of `fulfillments/create`, and an entry of an order's `fulfillments`.
 #[derive(Clone, Debug, Serialize)]
 pub struct FulfillmentPayload {
-    /// The id of the shipment.
     pub id: u64,
     /// The same id in the spelling of the Admin API.
     pub admin_graphql_api_id: String,
@@ -325,7 +318,6 @@ impl FulfillmentPayload {
 /// An edit of an order's lines by the merchant.
 #[derive(Clone, Debug)]
 pub struct EditPayload {
-    /// The id of the edit.
     pub id: u64,
     pub order_id: u64,
     /// The time at which it began and was committed.

@@ -131,7 +131,6 @@ static FIELDS: LazyLock<BTreeMap<&str, Fields>> = LazyLock::new(|| {
     SCHEMA.map(|(name, fields)| (name, fields.split_whitespace().map(parse).collect())).into()
 });
 
-/// The type of a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FieldType {
     Scalar,
@@ -265,7 +264,7 @@ pub(super) fn cost(kind: FieldType, field: &Field) -> u64 {
     match kind {
         FieldType::Scalar | FieldType::PageInfo => 0,
         FieldType::Object(_) => below(kind, field).saturating_add(1),
-        // A list that cannot be cut costs as one object.
+        // A list without pagination costs as much as one object.
         FieldType::List(_) if list_cost(field) == 0 => below(kind, field).saturating_add(1),
         FieldType::List(_) => size(field)
             .saturating_mul(below(kind, field).saturating_add(1))

@@ -38,7 +38,7 @@ impl OrderSearch {
         terms.map(|term| Term::read(term)).collect::<Result<_, _>>().map(Self)
     }
 
-    /// A time before which nothing that it finds has last changed.
+    /// A lower bound on the time of the last change of all matching orders.
     pub(super) fn since(&self) -> Option<Millis> {
         let bounds = self.0.iter().filter_map(|term| match *term {
             Term::Created(how, at) | Term::Updated(how, at) => {
@@ -60,7 +60,7 @@ impl OrderSearch {
                 let is_done = order.lines.iter().all(|line| line.unshipped() == 0);
                 wanted == (is_done && !order.shipments.is_empty())
             }
-            // No order has this.
+            // The store has no test orders.
             Term::Test(wanted) => !wanted,
         })
     }

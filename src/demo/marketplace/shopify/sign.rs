@@ -13,10 +13,8 @@ use sha2::Sha256;
 
 use crate::ShopError;
 
-/// The topic of a webhook.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub enum WebhookTopic {
-    /// A new order.
     #[serde(rename = "orders/create")]
     OrdersCreate,
     /// An order was cancelled. The body is the whole order with its refunds.
@@ -37,34 +35,28 @@ pub enum WebhookTopic {
     /// Some units of an order were shipped. The body is the whole order.
     #[serde(rename = "orders/partially_fulfilled")]
     OrdersPartiallyFulfilled,
-    /// A new shipment.
     #[serde(rename = "fulfillments/create")]
     FulfillmentsCreate,
     /// The shown quantity of an item changed.
     #[serde(rename = "inventory_levels/update")]
     InventoryLevelsUpdate,
-    /// A new product.
     #[serde(rename = "products/create")]
     ProductsCreate,
     /// A product or its variants changed.
     #[serde(rename = "products/update")]
     ProductsUpdate,
-    /// A product was deleted.
     #[serde(rename = "products/delete")]
     ProductsDelete,
-    /// A new inventory item.
     #[serde(rename = "inventory_items/create")]
     InventoryItemsCreate,
     /// The SKU or the tracking of an inventory item changed.
     #[serde(rename = "inventory_items/update")]
     InventoryItemsUpdate,
-    /// An inventory item was deleted.
     #[serde(rename = "inventory_items/delete")]
     InventoryItemsDelete,
 }
 
 impl WebhookTopic {
-    /// All topics that a store has.
     pub const ALL: [Self; 15] = [
         Self::OrdersCreate,
         Self::OrdersCancelled,
@@ -110,7 +102,6 @@ impl WebhookTopic {
 #[derive(Clone, Debug)]
 pub struct SignedWebhook {
     pub topic: WebhookTopic,
-    /// The domain of the shop.
     pub shop_domain: String,
     /// The API version of its payload.
     pub api_version: String,

@@ -9,11 +9,9 @@ use crate::clock::Millis;
 pub struct MessageEvent {
     pub at_ms: Millis,
     pub message_id: String,
-    /// The event.
     pub what: MessageEventKind,
 }
 
-/// The kinds of events.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MessageEventKind {
     /// A consumer received it.
@@ -24,7 +22,6 @@ pub enum MessageEventKind {
     },
     /// The consumer hides it for this time, which is not scaled.
     Hidden(Duration),
-    /// It was deleted.
     Deleted,
     /// The consumer deleted it, and a copy is left: see [`QueueFaults::twice`](super::QueueFaults::twice).
     DeleteMissed,
@@ -45,7 +42,6 @@ pub struct QueueCounts {
     pub polls: usize,
     /// Receives of messages. A message may count several times.
     pub received: u64,
-    /// Deleted messages.
     pub deleted: u64,
     /// Messages that were dropped because of their age.
     pub expired: u64,
@@ -58,7 +54,6 @@ pub struct QueueCounts {
 }
 
 impl QueueCounts {
-    /// True if no message is left.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.visible + self.in_flight + self.delayed == 0

@@ -120,7 +120,6 @@ impl SimulatedQueue {
         format!("http://{}/{account}/{name}", self.inner.door.address)
     }
 
-    /// The options with which it was started.
     #[must_use]
     pub fn options(&self) -> &QueueOptions {
         &self.inner.options
@@ -138,7 +137,6 @@ impl SimulatedQueue {
         self.inner.act(|state| state.put(body, delay, BothClocks::read()).0)
     }
 
-    /// The current counters.
     #[must_use]
     pub fn counts(&self) -> QueueCounts {
         self.inner.lock().count(BothClocks::read())
@@ -155,7 +153,6 @@ impl SimulatedQueue {
         self.inner.outage.send_replace(outage);
     }
 
-    /// Sets the random faults.
     pub fn set_faults(&self, faults: QueueFaults) {
         self.inner.act(|state| state.faults = faults);
     }

@@ -21,7 +21,6 @@ pub struct Credentials {
 /// [`QueueOptions::new`] has a standard queue without faults. Use it with struct update syntax.
 #[derive(Clone, Debug)]
 pub struct QueueOptions {
-    /// The queue's name.
     pub name: String,
     /// The owner's account number, twelve digits.
     pub account: String,
@@ -42,7 +41,6 @@ pub struct QueueOptions {
     pub time_scale: f64,
     /// The seed of every random choice. It does not fix the time at which a choice is made.
     pub seed: u64,
-    /// The random faults.
     pub faults: QueueFaults,
 }
 
@@ -82,7 +80,6 @@ impl QueueOptions {
         Ok(())
     }
 
-    /// The queue's ARN.
     #[must_use]
     pub fn arn(&self) -> String {
         format!("arn:aws:sqs:{}:{}:{}", self.region, self.account, self.name)

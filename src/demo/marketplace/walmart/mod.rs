@@ -43,7 +43,6 @@ pub use inventory::SHIP_NODE;
 /// The user name of HTTP Basic.
 pub const USER: &str = "wm";
 
-/// The lifetime of an access token.
 const TOKEN_LIFE: Duration = Duration::from_secs(900);
 const DAY_MS: Millis = 24 * 60 * 60 * 1000;
 /// Added to the number of a purchase order, so that it has thirteen digits.
@@ -144,7 +143,7 @@ impl WalmartSeller {
             "ORDER_UPDATES" if order.id.is_multiple_of(2) => {
                 json!({"meta": {"subEventType": event}, "order": image})
             }
-            // The text of Walmart's page names one field, and its table the other.
+            // Walmart's page names one field in its text, and the other in its table.
             "ORDER_UPDATES" => json!({"subEventType": event, "order": image}),
             _ => image,
         };

@@ -1,7 +1,8 @@
-//! Finds offers that stay wrong through an audit of the hub, and that no condition names.
+//! Finds offers that stay wrong throughout an audit of the hub, and that the hub does not report in a condition.
 //!
-//! An edit, a refusal or a stalled push is no excuse here, because an audit must report these. Only orders that are still on
-//! their way to the hub are. In `split`, the offers of an item are judged together, once each of their channels was audited.
+//! An edit, a refusal or a stalled push is no excuse here, because an audit must report these. The only excuse is an
+//! order that is still on its way to the hub. In `split`, the offers of an item are judged together, once each of their
+//! channels was audited.
 
 use super::Judge;
 use crate::stock::{AuditedOffer, Offer, TrueStock};

@@ -1,4 +1,4 @@
-//! Counts the events that meet so that one can hide the other.
+//! Counts coincidences: pairs of events at one offer, of which one can hide the other.
 
 use super::Judge;
 use crate::leeway::Untold;

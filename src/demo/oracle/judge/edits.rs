@@ -1,4 +1,4 @@
-//! Edits at the marketplaces: how a reading ends their excuses, and how an answer ends a mistake.
+//! Edits at the marketplaces. A reading ends the excuse of an edit, and a person's answer reverts a mistaken one.
 
 use super::{Cut, Judge};
 use crate::change::{ADJUSTMENT_MS, RETURN_MS, SALE_MS};

@@ -197,7 +197,7 @@ impl Judge {
             | StockEvent::Overwritten { channel, quantity } => {
                 self.with_offer(item, channel, |offer| offer.edited(*quantity));
             }
-            // A hub may take it off one share.
+            // A hub may deduct the sale from a single share.
             StockEvent::Unplaced { .. } => {
                 self.stocks.entry(item.clone()).or_default().received = None;
             }
@@ -228,7 +228,7 @@ impl Judge {
 
     fn note_receipt(&mut self, at: Millis, item: &JudgedItem) {
         let stock = self.stocks.entry(item.clone()).or_default();
-        // The hub hears of an untold sale after the receipt, and takes it off one share.
+        // The hub learns of an unreported sale only after the receipt, and deducts it from a single share.
         let is_told = stock.untold.at(at).all(|event| event.excuse < Excuse::WebhookLost);
         stock.received = is_told.then_some(at);
     }

@@ -28,14 +28,11 @@ thread_local! {
     static CALLS: Cell<usize> = const { Cell::new(0) };
 }
 
-/// The answer to a call.
 #[derive(Clone, Debug)]
 pub struct Answer {
     /// The status, or `None` if the connection ends without an answer.
     pub status: Option<StatusCode>,
-    /// The answer's headers.
     pub headers: HeaderMap,
-    /// The answer's body.
     pub body: Bytes,
 }
 
@@ -67,7 +64,6 @@ impl Ended {
     }
 }
 
-/// Creates the client.
 pub const fn https() -> Https {
     Https
 }

@@ -164,7 +164,6 @@ impl OrderBook {
         })
     }
 
-    /// Marks an order as paid.
     pub fn pay(&mut self, id: u64, now: Millis) -> Result<ShopChange, ShopError> {
         self.count_hold(id, -1);
         self.open_order(id)?.paid = true;

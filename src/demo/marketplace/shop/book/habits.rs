@@ -1,5 +1,5 @@
-//! Where a shop's numbers differ from what it sells: units held for unpaid orders, readings that lag, and copies of
-//! other channels' orders.
+//! The reasons why a shop's quantities differ from its sales: units held for unpaid orders, lagging readings, and
+//! copies of other channels' orders.
 
 use super::{OrderBook, SaleWay, ShippedLine, ShopChange, ShopOrder, ShopOrderStatus};
 use crate::{ShopError, ShopKind, clock::Millis};

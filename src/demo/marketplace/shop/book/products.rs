@@ -11,7 +11,6 @@ use crate::{ShopError, ShopItem, ShopOptions, clock::Millis};
 pub struct Label {
     /// The SKU in payloads, without a place.
     pub sku: String,
-    /// The product's name.
     pub name: String,
     /// Its GTIN.
     pub barcode: String,
@@ -60,7 +59,6 @@ pub enum ProductEvent {
     Relabelled,
     /// Its tracking, its backorders or a block were switched on or off, or a call has set its quantity.
     Tracking,
-    /// It was deleted.
     Deleted,
 }
 
@@ -259,8 +257,7 @@ impl OrderBook {
         item.ok_or_else(|| ShopError::UnknownSku(name.to_owned()))
     }
 
-    /// Applies a change to the listing of an item, at all its places.
-    /// Reports a product that a call has saved, if a subscription wants that.
+    /// Reports a product that a call has saved, if a subscription wants `product.updated`.
     pub(crate) fn report_saved(&mut self, item: usize, now: Millis) {
         if self.subscriptions.wants("product.updated") {
             let change = self.change_product(item, ProductEvent::Tracking, now, |_, _| {});
@@ -268,6 +265,7 @@ impl OrderBook {
         }
     }
 
+    /// Applies a change to the listing of an item, at all its places.
     fn change_product(
         &mut self,
         item: usize,

@@ -87,7 +87,8 @@ impl OrderBook {
         Ok(())
     }
 
-    /// Has the dialect check its state at this time.
+    /// Schedules a check of the dialect's state at `at`. `shown` is an item and the quantity that it shows from then
+    /// on.
     pub(crate) fn wake(&mut self, at: Millis, shown: Option<(usize, i64)>) {
         let nth = self.next_id();
         self.due.insert((at, nth), shown);

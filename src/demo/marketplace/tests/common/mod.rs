@@ -18,7 +18,7 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 use tokio::net::{TcpListener, TcpSocket};
 
-/// Longest wait of any test: one that hangs must fail, not stop the run.
+/// The timeout of every wait, so that a test that hangs fails and does not block the run.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 pub(crate) async fn soon<T>(future: impl Future<Output = T>) -> T {
@@ -60,7 +60,7 @@ impl Seen {
     }
 }
 
-/// What a receiver answers.
+/// A receiver's response: the status and the body.
 pub(crate) struct Reply(pub(crate) u16, pub(crate) String);
 
 impl From<u16> for Reply {
@@ -71,7 +71,7 @@ impl From<u16> for Reply {
 
 type Answers = dyn Fn(usize, &Seen) -> Reply + Send + Sync;
 
-/// Takes requests and answers the n-th with what the test wants.
+/// A server that records requests. The test chooses the response to each.
 pub(crate) struct Receiver {
     pub(crate) url: String,
     seen: Arc<Mutex<Vec<Seen>>>,
@@ -99,7 +99,7 @@ impl Receiver {
         receiver
     }
 
-    /// Everything that arrived.
+    /// All requests so far.
     pub(crate) fn seen(&self) -> Vec<Seen> {
         self.seen.lock().unwrap().clone()
     }
@@ -167,7 +167,7 @@ pub(crate) fn basic(shop: &SimulatedShop) -> String {
     format!("Basic {}", STANDARD.encode(format!("{api_id}:{api_secret}")))
 }
 
-/// HMAC-SHA256 written out by its definition, so that the library that signs does not judge itself.
+/// HMAC-SHA256 implemented from its definition, so that the signing library is not checked against itself.
 pub(crate) fn hmac_sha256(key: &[u8], message: &[u8]) -> Vec<u8> {
     let mut block = [0_u8; 64];
     if key.len() > 64 {

@@ -1,4 +1,4 @@
-//! Everything of the Admin API around the mutation: the token, reading back, and what it refuses.
+//! The Admin API apart from the inventory mutation: the token, reading levels, and rejected calls.
 
 use marketplace::{Costs, ShopOptions};
 use serde_json::{Value, json};
@@ -46,7 +46,7 @@ async fn one_level_reads_back() {
     assert_eq!(response.body["data"]["thing"]["inventoryLevel"], Value::Null);
 }
 
-/// A client with a wrong token, path or body must see the status that it would see for real.
+/// A client with a wrong token, path or body must get the same status as from the real API.
 #[tokio::test]
 async fn wrong_doors_answer_with_a_status() {
     let store = open(options()).await;
@@ -63,7 +63,7 @@ async fn wrong_doors_answer_with_a_status() {
     assert_eq!(store.stats().unauthorized, 1);
 }
 
-/// What the simulation does not know it must not pretend to do.
+/// Unsupported operations and fields must return an error, and must not seem to succeed.
 #[tokio::test]
 async fn unknown_operations_and_fields_are_errors() {
     let store = open(options()).await;
@@ -86,7 +86,7 @@ async fn unknown_operations_and_fields_are_errors() {
     assert_eq!(response.body["data"], Value::Null);
 }
 
-/// A call dearer than any call may be is refused without a charge.
+/// A call above the maximum cost is rejected, and costs no points.
 #[tokio::test]
 async fn a_call_that_costs_too_much_is_refused() {
     let store =

@@ -1,4 +1,4 @@
-//! What becomes of an order, and which webhooks tell of it.
+//! Changes of an order, and the webhooks that report them.
 
 use std::collections::BTreeSet;
 
@@ -10,12 +10,12 @@ use serde_json::{Value, json};
 use super::support::{books, options, push, row, subscribed};
 use crate::common::{Receiver, Seen, distinct, soon};
 
-/// A store that is subscribed to everything, and the one who listens.
+/// A store with all topics subscribed, and the receiver of its webhooks.
 async fn subscribed_to_all() -> (SimulatedShop, Receiver) {
     subscribed(ShopOptions { topics: WebhookTopic::ALL.into(), ..options() }).await
 }
 
-/// What `action` makes the store tell, by topic and then by item.
+/// The webhooks that `action` causes, sorted by topic and then by item.
 async fn told<T>(
     store: &SimulatedShop,
     receiver: &Receiver,
@@ -35,8 +35,8 @@ fn topics(seen: &[Seen]) -> Vec<&str> {
     seen.iter().map(|seen| seen.header("x-shopify-topic")).collect()
 }
 
-/// One action under several event ids could not be correlated; several deliveries under one webhook id
-/// would be taken for one.
+/// The webhooks of one action need the same event id to be correlated, and different webhook ids to be told from
+/// duplicates.
 fn assert_one_event(seen: &[Seen]) {
     let distinct = |name: &str| distinct(seen.iter().map(|seen| seen.header(name)));
     assert_eq!((distinct("x-shopify-event-id"), distinct("x-shopify-webhook-id")), (1, seen.len()));
@@ -46,7 +46,7 @@ fn expected(committed: i64, returned: i64, fulfilled: i64) -> Expected {
     Expected { committed, returned, fulfilled }
 }
 
-/// Who subscribed to three topics must not hear of nine.
+/// A receiver must get only the topics that it subscribed to.
 #[tokio::test]
 async fn only_what_is_subscribed_is_told() {
     let (store, receiver) = subscribed(options()).await;
@@ -61,7 +61,7 @@ async fn only_what_is_subscribed_is_told() {
     assert_eq!(topics(&seen), ["orders/create", "refunds/create"]);
 }
 
-/// Two images of one order under one time cannot be told apart, and the older may win.
+/// Two versions of an order with the same `updated_at` cannot be ordered, so the older one may overwrite the newer.
 #[tokio::test]
 async fn updated_at_grows_with_every_change() {
     let (store, receiver) = subscribed_to_all().await;
@@ -112,7 +112,7 @@ async fn an_edit_takes_units_out_by_a_refund() {
     assert!(matches!(store.take_out(order, "MUG", 2), Err(ShopError::NothingLeft { .. })));
 }
 
-/// A line that an edit adds is sold like any other, and belongs to no order of its own.
+/// A line that an edit adds takes stock like any other, and creates no new order.
 #[tokio::test]
 async fn an_edit_adds_a_line() {
     let (store, receiver) = subscribed_to_all().await;
@@ -136,7 +136,7 @@ async fn an_edit_adds_a_line() {
     assert_eq!((store.available("TEE"), books(&store)["TEE"]), (Some(5), Expected::default()));
 }
 
-/// A shipment moves no level; what comes back afterwards is a return, and what was never shipped is not.
+/// A shipment changes no level. Restocked units count as a return only if they were shipped.
 #[tokio::test]
 async fn an_order_ships_in_parts_and_comes_back() {
     let (store, receiver) = subscribed_to_all().await;
@@ -184,8 +184,8 @@ async fn an_order_ships_in_parts_and_comes_back() {
     assert_eq!(store.stats().shipments, 2);
 }
 
-/// A sale, a cancellation, a push of our own and a hand in the store's screens all change what is
-/// shown, and each is told: whoever pushes must know its own echo.
+/// A sale, a cancellation, a push and an edit in the store's admin each change the level and send a webhook. So a
+/// client must recognise the echo of its own push.
 #[tokio::test]
 async fn every_change_of_a_level_is_told() {
     let (store, receiver) = subscribed_to_all().await;
@@ -217,8 +217,8 @@ async fn every_change_of_a_level_is_told() {
     assert_eq!((shown(&gone), shown(&cancelled), shown(&by_hand)), (vec![], vec![9, 5], vec![40]));
 }
 
-/// The echo of a push says what was pushed. A push that is refused or repeated changes nothing, and one
-/// that sets what is shown already has no echo.
+/// The webhook that echoes a push has the pushed quantity. A rejected or repeated push changes nothing, and a push of
+/// the current quantity has no echo.
 #[tokio::test]
 async fn a_push_has_an_echo() {
     let (store, receiver) = subscribed_to_all().await;
@@ -239,7 +239,7 @@ async fn a_push_has_an_echo() {
     assert_eq!(receiver.seen().len(), 2);
 }
 
-/// A shipment that names a line twice reads as two shipments of it, or as the last one alone.
+/// If a shipment had a line twice, a client would read two shipments, or only the last entry.
 #[tokio::test]
 async fn a_shipment_names_a_line_once() {
     let (store, receiver) = subscribed_to_all().await;

@@ -1,4 +1,4 @@
-//! Random customers: what they buy, and what is oversold.
+//! The purchases of random customers, and oversells.
 
 use marketplace::{ShopKind, ShopOptions, SimulatedShop, Warehouse};
 
@@ -25,7 +25,7 @@ async fn customers_buy_only_what_is_shown() {
     assert!(store.sell_one("SKU-99", 1).is_err());
 }
 
-/// Two stores that both show the last unit: the second sale of it is the oversell, and says why.
+/// Two stores both show the last unit. The second sale is the oversell, and its record shows the cause.
 #[tokio::test]
 async fn the_warehouse_names_what_was_oversold() {
     let warehouse = Warehouse::open([("MUG", 3)]);
@@ -50,7 +50,7 @@ async fn the_warehouse_names_what_was_oversold() {
     assert_eq!(warehouse.oversold_units(), 2);
 }
 
-/// The same seed must ask for the same baskets, or no failure can be looked at twice.
+/// The same seed must give the same baskets, or no failure can be reproduced.
 #[tokio::test]
 async fn the_same_seed_brings_the_same_customers() {
     let run = async |seed: u64| {

@@ -1,5 +1,5 @@
-//! Outages on order: each must look to the caller as the real one does, and say the truth in the
-//! history.
+//! Injected outages. Each must look like a real one to the caller, and the store's history must record the true
+//! outcome.
 
 use std::time::Duration;
 
@@ -9,7 +9,8 @@ use tokio::time::{Instant, timeout};
 use super::support::{call, input, mutation, open, options, push, row};
 use crate::common::soon;
 
-/// The worst case of a push: it was carried out, and nobody says so. The same key must find that out.
+/// The worst case of a push: it is applied, and gets no response. A retry with the same idempotency key must reveal
+/// that it was applied.
 #[tokio::test]
 async fn a_time_out_after_apply_has_applied() {
     let store = open(options()).await;
@@ -18,7 +19,7 @@ async fn a_time_out_after_apply_has_applied() {
     let unanswered = call(&store, &body);
     let gave_up = async {
         store.wait_until(|stats| stats.pushes == 1).await;
-        // It is carried out, so from here on an answer could come; none does.
+        // The push is applied, so the store could respond from here on. It must not.
     };
     tokio::select! {
         biased;
@@ -33,7 +34,7 @@ async fn a_time_out_after_apply_has_applied() {
     assert_eq!(store.pushes().len(), 1);
 }
 
-/// A caller that stays on the line is cut off when the outage ends, not answered late.
+/// When the outage ends, the store closes a waiting caller's connection and sends no late response.
 #[tokio::test]
 async fn an_unanswered_call_is_cut_when_the_outage_ends() {
     let store = open(options()).await;
@@ -65,8 +66,8 @@ async fn push_fails(store: &marketplace::SimulatedShop, key: &str, quantity: i64
     call(store, &mutation(key, &input(&[row(1, quantity, None)]))).await.is_err()
 }
 
-/// An error answer that had been carried out all the same would be another fault than the one asked
-/// for.
+/// A call that gets an injected error response must not be applied. That would be another fault than the test
+/// requested.
 #[tokio::test]
 async fn error_answers_carry_nothing_out() {
     let store = open(options()).await;
@@ -94,7 +95,7 @@ async fn a_slow_store_answers_late() {
     assert!(start.elapsed() >= wait);
 }
 
-/// A store that is down refuses, keeps its port, and comes back with what it knew.
+/// A store that is down refuses connections, keeps its port, and comes back with its data.
 #[tokio::test]
 async fn a_store_that_is_down_comes_back_at_the_same_address() {
     let store = open(ShopOptions { orders_per_second: 0.0, ..options() }).await;

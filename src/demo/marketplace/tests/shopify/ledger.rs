@@ -1,4 +1,4 @@
-//! A ledger in its simplest form, and whether the books that the store expects are its books.
+//! Builds a minimal ledger, and compares it with the totals that the store expects.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -13,19 +13,19 @@ use super::{
 };
 use crate::common::{Receiver, Seen, soon};
 
-/// By line: its SKU, and what is wanted.
+/// The SKU and the wanted units of each line, by line id.
 type Lines = BTreeMap<u64, (String, i64)>;
 
-/// The union of what was heard: of each order the newest image, and every refund and fulfilment once.
+/// The received data: the newest version of each order, and each refund and fulfilment once.
 #[derive(Default)]
 struct Ledger {
-    /// By order: its version, and its lines with what is wanted of each.
+    /// The version and the lines of each order, by order id.
     images: BTreeMap<u64, (String, Lines)>,
     /// By refund or fulfilment, its line, and what becomes of the units.
     moved: BTreeMap<(u64, u64, String), (u64, i64)>,
 }
 
-/// An id, however it is spelled.
+/// Parses an id in the format of webhooks or of the Admin API.
 fn id(value: &Value) -> u64 {
     let gid = || value.as_str().and_then(|gid| gid.rsplit('/').next()?.parse().ok());
     value.as_u64().or_else(gid).unwrap()
@@ -41,7 +41,7 @@ fn units(value: &Value) -> i64 {
 }
 
 impl Ledger {
-    /// What was answered 2xx.
+    /// Builds a ledger from the webhooks that got a 2xx response.
     fn of(seen: &[Seen]) -> Self {
         let mut ledger = Self::default();
         for seen in seen.iter().filter(|seen| (200..300).contains(&seen.answered)) {
@@ -101,7 +101,7 @@ impl Ledger {
         }
     }
 
-    /// The same one is told in several bodies; it never changes.
+    /// Several bodies report the same refund or fulfilment, and all must agree.
     fn move_units(&mut self, key: (u64, u64, String), units: (u64, i64)) {
         let known = self.moved.insert(key, units);
         assert!(known.is_none_or(|known| known == units), "{known:?} became {units:?}");
@@ -132,7 +132,7 @@ fn line_of(line: &Value) -> u64 {
     line.get("line_item_id").map_or_else(|| id(&line["lineItem"]["id"]), id)
 }
 
-/// What moved; the rest is zero on both sides.
+/// Keeps only the SKUs whose totals are not zero.
 fn moved(mut books: BTreeMap<String, Expected>) -> BTreeMap<String, Expected> {
     books.retain(|_, sku| *sku != Expected::default());
     books
@@ -168,8 +168,8 @@ async fn busy(receiver: &Receiver, drop: f64) -> SimulatedShop {
     store
 }
 
-/// Orders that are edited, shipped, refunded and cancelled, with webhooks late, doubled and sent again: what the
-/// store says a ledger must hold is what its webhooks add up to.
+/// The webhooks must add up to the totals that the store expects. Orders are edited, shipped, refunded and cancelled,
+/// and webhooks are delayed, duplicated and retried.
 #[tokio::test]
 async fn the_expected_books_are_what_was_told() {
     let receiver = receiver(|nth| if nth % 3 == 0 { 500 } else { 200 }).await;
@@ -182,7 +182,7 @@ async fn the_expected_books_are_what_was_told() {
     soon(store.shutdown()).await;
 }
 
-/// Of what was never told, the orders query tells everything.
+/// The `orders` query must return every change whose webhook was dropped.
 #[tokio::test]
 async fn the_expected_books_are_what_can_be_asked() {
     let receiver = receiver(|_| 200).await;
@@ -198,7 +198,7 @@ async fn the_expected_books_are_what_can_be_asked() {
     soon(store.shutdown()).await;
 }
 
-/// The store's truth must agree with itself: units do not appear or vanish by an edit or a shipment.
+/// The store's totals must match its quantities: an edit or a shipment neither creates nor loses units.
 #[tokio::test]
 async fn the_books_add_up_to_what_is_shown() {
     let receiver = receiver(|_| 200).await;
@@ -207,7 +207,7 @@ async fn the_books_add_up_to_what_is_shown() {
     for (sku, expected) in books(&store) {
         let shown = store.available(&sku).unwrap();
         assert_eq!(shown, 60 - expected.committed + expected.returned, "{sku}");
-        // One store alone shows what is truly there.
+        // With only one store, the shown quantity equals the real stock.
         assert_eq!(shown, warehouse.units(&sku), "{sku}");
     }
     assert_eq!(warehouse.oversold_units(), 0);

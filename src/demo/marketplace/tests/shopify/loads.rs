@@ -10,7 +10,7 @@ use marketplace::{
 use super::support::{options, receiver};
 use crate::common::{distinct, refusing_url, soon};
 
-/// Deliveries that repeat an id would measure the receiver's memory for duplicates instead.
+/// With repeated ids, a benchmark would measure the receiver's deduplication.
 #[tokio::test]
 async fn each_delivery_is_distinct_and_sent_once() {
     let receiver = receiver(|nth| if nth % 10 == 0 { 503 } else { 200 }).await;
@@ -30,7 +30,8 @@ async fn each_delivery_is_distinct_and_sent_once() {
     assert!(ids.iter().all(|id| *id > 1 << 53));
 }
 
-/// A pace that is not kept would call a burst a rate; what cannot be reached must be counted.
+/// If the generator ignored its rate, a benchmark would report a burst as a sustained rate. Requests to an unreachable
+/// target must count as failed.
 #[tokio::test]
 async fn a_pace_is_kept_and_failures_are_counted() {
     let receiver = receiver(|_| 200).await;

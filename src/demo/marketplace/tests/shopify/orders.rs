@@ -1,4 +1,4 @@
-//! Asking the Admin API for orders: what is told, in which order, in how many pages, and at what price.
+//! The order queries of the Admin API: fields, sort order, pagination and cost.
 
 use std::collections::BTreeSet;
 
@@ -35,7 +35,7 @@ async fn order(store: &SimulatedShop, id: u64) -> Value {
     ask(store, ORDER, json!({"id": id})).await["data"]["order"].take()
 }
 
-/// One page: its orders, and where the next one goes on.
+/// The orders of one page, and the cursor of the next.
 async fn page(
     store: &SimulatedShop,
     query: &str,
@@ -119,7 +119,7 @@ async fn one_order_has_the_real_shape() {
     assert!(times[1] < times[0] && times[0] < at(&told), "{told}");
 }
 
-/// An order that is not there is null, and no error; an id of another kind is an error, and no order.
+/// An unknown order gives null without an error. An id of another type gives an error.
 #[tokio::test]
 async fn an_order_that_is_not_there_is_null() {
     let store = open(options()).await;
@@ -132,8 +132,8 @@ async fn an_order_that_is_not_there_is_null() {
     }
 }
 
-/// An order that changes while a poller turns the pages moves to the end: it must be told there again,
-/// and push no other order out of the pages.
+/// An order that changes during pagination moves to the end. It must be listed there again, and must not make the
+/// poller skip another order.
 #[tokio::test]
 async fn pages_miss_nothing_while_orders_change() {
     let items = vec![item("MUG", 1, 100)];
@@ -157,7 +157,7 @@ async fn pages_miss_nothing_while_orders_change() {
     assert_eq!(told[again]["refunds"][0]["refundLineItems"]["nodes"][0]["restockType"], "CANCEL");
 }
 
-/// A poller asks for what changed since a time: with the time itself, or without it.
+/// A poller queries the changes since a time, with an inclusive or an exclusive bound.
 #[tokio::test]
 async fn a_query_finds_what_it_names() {
     let store = open(options()).await;
@@ -174,7 +174,7 @@ async fn a_query_finds_what_it_names() {
     assert_eq!(open.len(), 1);
 }
 
-/// What a real store refuses, or what this one does not understand, must not look like "no orders".
+/// An invalid or unsupported query must return an error, and must not look like "no orders".
 #[tokio::test]
 async fn wrong_questions_are_errors() {
     let store = open(options()).await;
@@ -198,7 +198,7 @@ async fn wrong_questions_are_errors() {
     }
 }
 
-/// Whoever reads edges, goes backwards, or turns the pages of lines, gets the same elements.
+/// Reading edges, reversing the order and paging through lines must give the same elements.
 #[tokio::test]
 async fn edges_and_inner_pages() {
     let store = open(options()).await;
@@ -231,8 +231,8 @@ async fn edges_and_inner_pages() {
     assert_eq!((&info["hasNextPage"], &info["hasPreviousPage"]), (&json!(false), &json!(true)));
 }
 
-/// A call is charged for what it may return, and gets back what it did not: a client that reckons with
-/// the one or the other alone runs dry, or crawls.
+/// A call is charged its highest possible cost, and the unused points are refunded. A client that counts only the
+/// actual cost runs out of points, and one that counts only the requested cost is slow.
 #[tokio::test]
 async fn a_query_costs_what_it_returns_and_needs_what_it_may() {
     let costs = Costs { maximum_available: 1000, restore_rate: 0, ..Costs::default() };
@@ -266,7 +266,7 @@ async fn a_query_costs_what_it_returns_and_needs_what_it_may() {
     assert_eq!(dear["errors"][0]["extensions"]["code"], "MAX_COST_EXCEEDED");
 }
 
-/// A webhook that is never sent leaves the order to be found by asking, and only so.
+/// An order whose webhook is dropped can only be found by a query.
 #[tokio::test]
 async fn a_dropped_webhook_is_found_by_asking() {
     let faults = ShopFaults { drop: 1.0, ..ShopFaults::default() };

@@ -1,4 +1,4 @@
-//! The inventory mutation: what is set, what is refused, and what a repeated call is told.
+//! The inventory mutation: applied rows, rejected calls, and the response to a repeated call.
 
 use marketplace::{Costs, ShopOptions};
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::support::{call, input, mutation, open, options, push, row};
 use crate::common::soon;
 
-/// A right push that is not taken, or taken and not remembered, makes every later comparison stale.
+/// If a valid push were rejected or not stored, every later comparison would be stale.
 #[tokio::test]
 async fn a_matching_push_is_set_and_remembered() {
     let store = open(options()).await;
@@ -56,7 +56,7 @@ async fn null_opts_out_and_absence_is_an_error() {
     assert_eq!(store.available("MUG"), Some(3));
 }
 
-/// The fields of older versions are gone: a client that still sends them must hear of it.
+/// The fields of older versions were removed. A client that still sends them must get an error.
 #[tokio::test]
 async fn fields_of_older_versions_are_not_defined() {
     let store = open(options()).await;
@@ -107,7 +107,7 @@ async fn the_same_key_replays_and_another_call_under_it_is_refused() {
     assert_eq!((store.available("MUG"), store.stats().replayed), (Some(9), 2));
 }
 
-/// Each wrong value has its own code at its own place, since each needs its own repair.
+/// Each invalid value gets its own error code and field path, because each needs another fix.
 #[tokio::test]
 async fn wrong_values_are_named_where_they_stand() {
     let store = open(options()).await;
@@ -155,7 +155,7 @@ async fn at_most_250_rows() {
     assert_eq!(store.stats().rows, 250);
 }
 
-/// Setting what is on hand must leave alone what customers have bought of it.
+/// Setting the quantity on hand must not change the committed units.
 #[tokio::test]
 async fn on_hand_is_available_and_committed() {
     let store = open(options()).await;

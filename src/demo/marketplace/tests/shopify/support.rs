@@ -40,13 +40,13 @@ pub(crate) async fn open(options: ShopOptions) -> SimulatedShop {
     start(ShopOptions { warehouse, ..options }).await
 }
 
-/// What a ledger must hold of each SKU once it heard of everything. The ledger of these tests writes nothing off.
+/// The expected ledger totals of each SKU after all events. The ledger of these tests writes nothing off.
 pub(crate) fn books(store: &SimulatedShop) -> BTreeMap<String, Expected> {
     let books = |totals| marketplace::Totals { written_off: 0, ..totals }.expected();
     store.expected().into_iter().map(|(sku, totals)| (sku, books(totals))).collect()
 }
 
-/// Where calls go to.
+/// The URL of the Admin API.
 pub(crate) fn admin_url(store: &SimulatedShop) -> String {
     format!("{}/admin/api/{API_VERSION}/graphql.json", store.url())
 }
@@ -63,7 +63,7 @@ pub(crate) fn input(rows: &[Value]) -> Value {
     json!({"name": "available", "reason": "correction", "quantities": rows})
 }
 
-/// What a correct client sends.
+/// The body of a valid mutation.
 pub(crate) fn mutation(key: &str, input: &Value) -> Value {
     json!({
         "query": "mutation Set($input: InventorySetQuantitiesInput!, $key: String!) { \

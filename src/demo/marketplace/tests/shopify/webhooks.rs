@@ -1,4 +1,4 @@
-//! What the store tells, and how often it tries.
+//! The store's webhooks and their retries.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use marketplace::{
@@ -75,8 +75,8 @@ async fn an_order_has_the_real_shape() {
     assert!(whole.parse::<u32>().is_ok() && cents.len() == 2);
 }
 
-/// One refund told twice (inside the cancelled order, and by itself) must be one refund, or its units
-/// come back twice.
+/// A refund is reported twice: inside the cancelled order, and in its own webhook. Both must be the same refund, or its
+/// units are restocked twice.
 #[tokio::test]
 async fn a_cancellation_tells_one_refund_in_two_webhooks() {
     let (store, receiver) = subscribed(options()).await;
@@ -140,7 +140,7 @@ async fn a_retry_is_the_same_webhook_at_the_next_target() {
     assert_eq!((stats.attempts, stats.retries, stats.acknowledged), (4, 3, 1));
 }
 
-/// A sender that never gives up, or counts what it gave up as told, hides a lost sale.
+/// A sender that retries forever, or counts an abandoned webhook as delivered, hides a lost sale.
 #[tokio::test]
 async fn after_eight_retries_it_is_given_up() {
     let receiver = receiver(|_| 503).await;
@@ -166,7 +166,7 @@ async fn a_refused_connection_goes_to_the_next_target() {
     assert!(attempts[1].outcome.is_success());
 }
 
-/// A receiver that takes the connection and says nothing has five seconds, no more and no less.
+/// A request to a receiver that accepts the connection and never responds times out after five seconds.
 #[tokio::test]
 async fn silence_is_a_failure_after_five_seconds() {
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -181,7 +181,7 @@ async fn silence_is_a_failure_after_five_seconds() {
     assert!(attempts[1].outcome.is_success());
 }
 
-/// Two at once under one id are one delivery.
+/// Two simultaneous requests with the same webhook id count as one delivery.
 #[tokio::test]
 async fn a_duplicate_has_the_same_id() {
     let faults = ShopFaults { duplicate: 1.0, ..ShopFaults::default() };
@@ -195,7 +195,7 @@ async fn a_duplicate_has_the_same_id() {
     assert_eq!((stats.webhooks, stats.acknowledged, stats.duplicates), (1, 1, 1));
 }
 
-/// Without a subscription nothing is told; with one, only what happens from then on.
+/// A store without targets sends no webhooks. A target that is added later gets only later events.
 #[tokio::test]
 async fn targets_can_come_later() {
     let receiver = receiver(|_| 200).await;

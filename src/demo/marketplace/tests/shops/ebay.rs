@@ -136,7 +136,7 @@ async fn nothing_is_sent_before_the_challenge_is_met() {
     assert_eq!(distinct(codes), 3, "each challenge is another");
 }
 
-/// A retry with the same bytes would hide that they differ, and that a hash of the body tells nothing.
+/// The body of each retry differs. Identical bodies would hide that a hash of the body cannot detect duplicates.
 #[tokio::test]
 async fn each_try_counts_and_is_signed_anew() {
     let receiver = receiver(|nth| if nth < 3 { 500 } else { 200 }).await;
@@ -152,7 +152,7 @@ async fn each_try_counts_and_is_signed_anew() {
     assert_eq!(distinct(seen.iter().map(|seen| seen.body.clone())), 3);
 }
 
-/// Tokens that never expire, or that open every door, would hide a client that mixes them up.
+/// Tokens that never expire, or that are valid for every API, would hide a client that mixes them up.
 #[tokio::test]
 async fn tokens_expire_and_open_one_door() {
     let short = Some(Duration::from_millis(1500));
@@ -176,7 +176,7 @@ async fn tokens_expire_and_open_one_door() {
     assert_eq!(call("POST", &url, &[], "grant_type=client_credentials").await.unwrap().status, 401);
 }
 
-/// What was dropped, and all that is never told, must be found by polling, or stock is lost.
+/// Polling must find the changes whose notification was dropped and those that have none, or stock is lost.
 #[tokio::test]
 async fn the_api_adds_up_to_what_is_expected() {
     let receiver = receiver(|_| 200).await;

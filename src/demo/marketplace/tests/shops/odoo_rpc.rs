@@ -63,7 +63,7 @@ async fn each_version_has_its_names() {
     }
 }
 
-/// A key alone opens nothing, and a wrong one is answered like a right one.
+/// An API key is valid only with its login. Wrong credentials give the result `false`, and no error.
 #[tokio::test]
 async fn a_key_counts_with_its_login() {
     let sender = start(18).await;
@@ -81,7 +81,7 @@ async fn a_key_counts_with_its_login() {
     assert_eq!(denied["error"]["data"]["name"], "odoo.exceptions.AccessDenied");
 }
 
-/// The count of a shelf is applied in two steps, and the second one answers nothing.
+/// A count is applied in two calls, and the second response has no result.
 #[tokio::test]
 async fn a_count_is_applied() {
     let sender = start(16).await;

@@ -1,4 +1,4 @@
-//! What all kinds share: what they sell, what goes wrong, and that both can be repeated.
+//! The behaviour of all kinds: sales, faults, and their reproducibility.
 
 use std::time::Duration;
 
@@ -49,7 +49,7 @@ async fn what_is_taken_back_is_shown_again() {
     assert!(lines.values().any(|line| *line == mug.expected()), "{lines:?}");
 }
 
-/// A fault that depends on what the network lets happen first cannot be found again by its seed.
+/// A fault that depends on the timing of the network cannot be reproduced from its seed.
 #[tokio::test]
 async fn the_same_seed_goes_wrong_in_the_same_way() {
     let run = |seed| async move {
@@ -115,7 +115,7 @@ async fn a_retry_goes_to_the_next_target() {
     assert_eq!(sender.stats().retries, 2);
 }
 
-/// An answer that is lost after the webhook was taken is what makes a sender repeat itself.
+/// A sender retries an accepted webhook if the response is lost.
 #[tokio::test]
 async fn a_lost_answer_makes_a_repetition() {
     let faults = ShopFaults { answer_lost: 1.0, ..ShopFaults::default() };
@@ -124,7 +124,7 @@ async fn a_lost_answer_makes_a_repetition() {
     soon(sender.drained()).await;
     let stats = sender.stats();
     assert_eq!((receiver.seen().len(), stats.answers_lost, stats.given_up), (3, 3, 1));
-    // The seller was told, whatever the sender believes.
+    // The receiver accepted the webhook, although the sender gave up.
     assert_eq!(sender.webhooks()[0].progress, WebhookProgress::Acknowledged);
 }
 
@@ -155,7 +155,7 @@ async fn the_oldest_webhooks_are_forgotten() {
     assert_eq!(sender.stats().acknowledged, 6);
 }
 
-/// A setting that makes no sense must be named, not met later as a strange run.
+/// An invalid option must fail at the start with its name, and must not cause a strange run later.
 #[tokio::test]
 async fn options_that_make_no_sense_are_refused() {
     let generic = || options(ShopKind::Generic);

@@ -60,14 +60,14 @@ pub(crate) async fn subscribed(options: ShopOptions) -> (SimulatedShop, Receiver
     (open(&receiver, options).await, receiver)
 }
 
-/// What the sender says of itself: by SKU, what it sold, cancelled, got back and shipped.
+/// The sender's own totals by SKU: sold, cancelled, returned and shipped units.
 pub(crate) fn truth(sender: &SimulatedShop) -> BTreeMap<String, [i64; 4]> {
     let counts = |t: Totals| [t.sold, t.cancelled, t.returned, t.fulfilled];
     let totals = sender.expected().into_iter().map(|(sku, totals)| (sku, counts(totals)));
     totals.filter(|(_, counts)| *counts != [0; 4]).collect()
 }
 
-/// What a test read of one order line in the API, to be added up as [`truth`] is.
+/// Adds the counts of one order line from the API to sums in the format of [`truth`].
 pub(crate) fn add(sums: &mut BTreeMap<String, [i64; 4]>, sku: &str, counts: [i64; 4]) {
     let sum = sums.entry(sku.to_owned()).or_default();
     for (sum, count) in sum.iter_mut().zip(counts) {

@@ -1,5 +1,5 @@
-//! What `WooCommerce`, eBay and Odoo are told of quantities: what is set, what is refused and how that is
-//! said. A simulated channel that is kinder than the real one would hide what a client does wrong.
+//! Pushes to `WooCommerce`, eBay and Odoo: applied rows, rejected rows and their errors. A simulated channel that is
+//! more lenient than the real one would hide a client's bugs.
 
 use driver::http::Http;
 use marketplace::{
@@ -41,7 +41,7 @@ fn update(rows: &[(u64, i64)]) -> Value {
     json!({"update": rows.collect::<Vec<_>>()})
 }
 
-/// A batch sets what it can, and says 200 whatever it could not.
+/// A batch applies its valid rows, and responds with 200 even if other rows fail.
 #[tokio::test]
 async fn a_batch_of_woocommerce_has_errors_of_rows() {
     let unmanaged = [94].into();
@@ -111,7 +111,7 @@ async fn ebay_says_what_became_of_each_row() {
     sender.shutdown().await;
 }
 
-/// A count is no change until it is applied, and then only if nothing moved.
+/// A count changes nothing until it is applied. It can be applied only if no stock has moved since.
 #[tokio::test]
 async fn odoo_applies_a_count_or_says_that_something_moved() {
     let sender = start(options(ShopKind::Odoo)).await;
@@ -161,7 +161,7 @@ async fn odoo_applies_a_count_or_says_that_something_moved() {
     sender.shutdown().await;
 }
 
-/// What was received is for sale once it was counted, and a scrap then takes it from there.
+/// Received units go on sale once they are counted. A later scrap takes units off sale.
 #[tokio::test]
 async fn a_count_puts_on_sale_all_that_is_not_promised() {
     let sender = start(options(ShopKind::Odoo)).await;
@@ -184,7 +184,7 @@ async fn a_count_puts_on_sale_all_that_is_not_promised() {
     sender.shutdown().await;
 }
 
-/// A limit that nobody meets, and faults that are not those of the channel, would test no client.
+/// A rate limit that is never reached, or faults unlike the real channel's, would test no client.
 #[tokio::test]
 async fn calls_are_limited_and_lost_on_order() {
     let rate = Some(AnswerRate { per_second: 0, burst: 2 });
@@ -212,7 +212,7 @@ async fn calls_are_limited_and_lost_on_order() {
     sender.shutdown().await;
 }
 
-/// A refusal of one number is no refusal of the listing.
+/// After a raise is rejected, the listing must still accept other quantities.
 #[tokio::test]
 async fn ebay_refuses_only_a_raise_above_the_selling_limit() {
     let ebay = ebay::EbayOptions { selling_limit: Some(8), ..Default::default() };

@@ -102,7 +102,7 @@ async fn there_are_three_tries() {
     assert_eq!(sender.webhooks()[0].progress, WebhookProgress::GivenUp);
 }
 
-/// What was dropped, and what is never told, must be found by polling, or stock is lost.
+/// Polling must find the changes whose webhook was dropped and those that have none, or stock is lost.
 #[tokio::test]
 async fn the_api_adds_up_to_what_is_expected() {
     let (sender, _receiver) = subscribed(busy(ShopKind::Walmart)).await;
@@ -136,7 +136,7 @@ async fn the_api_adds_up_to_what_is_expected() {
     assert_eq!(pages, sender.stats().orders.div_ceil(4));
 }
 
-/// A door that is always open would hide a client without a token.
+/// An API without authentication would hide a client that sends no token.
 #[tokio::test]
 async fn the_api_wants_a_token_and_its_headers() {
     let sender = start(walmart()).await;
@@ -169,8 +169,8 @@ fn told(sku: &str, amount: i64) -> Value {
     json!({"sku": sku, "quantity": {"unit": "EACH", "amount": amount}})
 }
 
-/// A channel that shows what it is told, and not what it is told less what is reserved, hides a seller who
-/// deducts open orders twice, or not at all.
+/// Walmart shows the pushed quantity less the reserved units. Without that, a test would miss a client that deducts
+/// open orders twice, or not at all.
 #[tokio::test]
 async fn what_is_reserved_is_taken_off() {
     let warehouse = marketplace::Warehouse::open([("MUG", 5)]);
@@ -246,7 +246,7 @@ async fn earlier_orders_are_listed_and_take_no_stock() {
     assert!(truth(&shop).is_empty());
 }
 
-/// The limit must be told as Walmart tells it, and a token must end.
+/// A throttled call must get Walmart's rate limit headers, and an expired token must be rejected.
 #[tokio::test]
 async fn too_many_calls_and_old_tokens_are_refused() {
     let rate = Some(marketplace::AnswerRate { per_second: 0, burst: 2 });

@@ -148,7 +148,7 @@ async fn the_seventh_failure_in_a_row_disables_the_hook() {
     assert_eq!(sender.stats().handshakes, 2);
 }
 
-/// The range of success is odd, and a receiver that relies on 2xx alone would not notice.
+/// The plugin counts 302 as a success, but not 303. A receiver that relies on 2xx alone would not notice.
 #[tokio::test]
 async fn a_redirect_counts_as_taken() {
     let receiver = Receiver::open(|nth, _| [200, 302, 303][nth]).await;
@@ -161,7 +161,8 @@ async fn a_redirect_counts_as_taken() {
     assert_eq!((stats.acknowledged, stats.given_up), (1, 1));
 }
 
-/// A payload of the moment of the event would hide that the real one is of the moment of sending.
+/// The real plugin builds a payload when it sends the webhook. A payload built at the time of the event would hide
+/// that.
 #[tokio::test]
 async fn the_payload_is_of_the_moment_of_sending() {
     let delay_max = Duration::from_secs(1);
@@ -184,7 +185,7 @@ async fn the_payload_is_of_the_moment_of_sending() {
 async fn the_api_adds_up_to_what_is_expected() {
     let (sender, receiver) = subscribed(busy(ShopKind::WooCommerce)).await;
     settle(&sender, true).await;
-    // The API says what was put back, and not whether it had left.
+    // The API reports restocked units, but not whether they had been shipped.
     let merged = |(sku, [sold, cancelled, returned, _]): (String, [i64; 4])| {
         (sku, [sold, cancelled + returned, 0, 0])
     };

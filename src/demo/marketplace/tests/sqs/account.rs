@@ -1,4 +1,4 @@
-//! What the seller account tells, and whether it adds up to what it says a ledger must hold.
+//! The seller account's notifications, and whether they add up to the totals that it expects.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -55,7 +55,7 @@ async fn drain(account: &SimulatedShop, queue: &sqs::SimulatedQueue) -> Vec<Valu
     bodies
 }
 
-/// A notification out of whatever it is wrapped in.
+/// A notification without its envelope.
 fn unwrapped(mut body: Value) -> Value {
     if body.get("detail").is_some() { body["detail"].take() } else { body }
 }
@@ -151,7 +151,7 @@ async fn notifications_have_the_published_shapes() {
     assert_eq!(bodies[2]["notificationType"], "FEED_PROCESSING_FINISHED");
 }
 
-/// Each step of an order is told with the whole order as it is then, later than the step before.
+/// Each step of an order sends a notification with the order's current state, and a later time than the step before.
 #[tokio::test]
 async fn an_order_lives_through_its_states() {
     let (account, queue) = start(seller()).await;
@@ -201,7 +201,7 @@ async fn an_order_lives_through_its_states() {
     let expected = Totals { sold: 5, cancelled: 3, fulfilled: 2, ..Totals::default() };
     assert_eq!(account.expected()["SKU-1"], expected);
     assert_eq!(account.expected()["SKU-2"].fulfilled, 1);
-    // What Amazon ships is not the seller's, and what is cancelled is not sold again.
+    // FBA orders take none of the seller's stock, and cancelled units do not go back on sale.
     assert_eq!((account.available("SKU-1"), account.available("SKU-2")), (Some(5), Some(9)));
 }
 
@@ -228,7 +228,8 @@ async fn item_level_messages_carry_one_item_each() {
     assert_eq!(told, expected.map(|(sku, shipped)| (json!(sku), json!(shipped))));
 }
 
-/// A copy is a copy, id and all; what is dropped is nowhere in the queue, and the account knows.
+/// A duplicate is identical, including its id. A dropped notification never reaches the queue, and the account records
+/// it as dropped.
 #[tokio::test]
 async fn notifications_are_doubled_delayed_and_dropped() {
     let (account, queue) = start(seller()).await;
@@ -249,7 +250,7 @@ async fn notifications_are_doubled_delayed_and_dropped() {
     assert_eq!(account.expected()["SKU-1"].cancelled, 1);
 }
 
-/// A ledger in its simplest form: of each item of an order the newest word.
+/// A minimal ledger, built from the newest notification about each order item.
 fn ledger(bodies: &[Value]) -> BTreeMap<String, Totals> {
     let mut newest: BTreeMap<String, (String, Value, bool)> = BTreeMap::new();
     for body in order_changes(bodies) {
@@ -299,8 +300,8 @@ pub(crate) fn busy() -> ShopOptions {
     ShopOptions { items: items(20, 30), orders_per_second: 2000.0, faults, ..seller() }
 }
 
-/// Late, doubled, reordered, wrapped and split: what the account says a ledger must hold is what its
-/// notifications add up to, and never more than there was to sell.
+/// The notifications must add up to the totals that the account expects, and never to more than the stock. They are
+/// delayed, duplicated, reordered, wrapped in envelopes and split by item.
 #[tokio::test]
 async fn notifications_add_up_to_what_is_expected() {
     let queue = open(sqs::QueueOptions {
@@ -320,7 +321,7 @@ async fn notifications_add_up_to_what_is_expected() {
         [|totals: &Totals| totals.cancelled, |totals: &Totals| totals.fulfilled, Totals::open]
             .map(sum);
     assert!(stats.duplicates > 0 && sums.iter().all(|units| *units > 0), "{stats:?} {sums:?}");
-    // Some were Amazon's own.
+    // Some orders were FBA orders.
     assert!(u64::try_from(sum(|of| of.sold)).unwrap() < stats.units_sold, "{stats:?}");
     assert!(expected.values().all(|sku| sku.sold <= 30), "{expected:?}");
     let mut sold = expected.clone();
@@ -332,7 +333,7 @@ async fn notifications_add_up_to_what_is_expected() {
     soon(account.shutdown()).await;
 }
 
-/// The same seed must ask for the same orders, or no failure can be looked at twice.
+/// The same seed must give the same orders, or no failure can be reproduced.
 #[tokio::test]
 async fn the_same_seed_brings_the_same_buyers() {
     let run = async |seed: u64| {

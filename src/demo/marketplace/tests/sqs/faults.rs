@@ -1,4 +1,4 @@
-//! What goes wrong on order.
+//! Injected faults of the queue.
 
 use std::time::Duration;
 
@@ -65,7 +65,7 @@ async fn refused_calls_do_nothing() {
     assert_eq!((queue.counts().visible, queue.counts().outage_calls), (1, 4));
 }
 
-/// Entries that fail by themselves are the service's fault, and the others are done.
+/// An injected failure of a batch entry is reported as the service's fault. It does not fail the other entries.
 #[tokio::test]
 async fn entries_fail_by_themselves() {
     let faults = QueueFaults { entry_failed: 1.0, ..QueueFaults::default() };

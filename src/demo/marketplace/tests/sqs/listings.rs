@@ -1,4 +1,4 @@
-//! What the account is told of quantities, by patches of listings and by feeds, and what it does with it.
+//! Pushes to the account, by patches of listings and by feeds, and their effects.
 
 use std::{io::Read, time::Duration};
 
@@ -53,7 +53,7 @@ async fn tell(account: &SimulatedShop, token: &str, sku: &str, body: Value) -> A
     ask(account, token, "PATCH", &rest, body).await
 }
 
-/// Waits until it is shown.
+/// Waits until the account shows this quantity.
 async fn shows(account: &SimulatedShop, sku: &str, quantity: i64) {
     soon(async {
         while account.available(sku) != Some(quantity) {
@@ -63,8 +63,8 @@ async fn shows(account: &SimulatedShop, sku: &str, quantity: i64) {
     .await;
 }
 
-/// A quantity that is shown at once hides a client that takes `ACCEPTED` for done; units that no buyer can
-/// order, or that are sold beyond what is there and not counted, hide an oversell.
+/// A quantity that is shown at once would hide a client that takes `ACCEPTED` for applied. An oversell would be hidden
+/// if buyers could not order the units, or if sales beyond the stock were not counted.
 #[tokio::test]
 async fn what_is_accepted_is_shown_later_and_sold() {
     let warehouse = Warehouse::open([("SKU-1", 3)]);
@@ -87,7 +87,7 @@ async fn what_is_accepted_is_shown_later_and_sold() {
     assert_eq!((told.len(), told[0].from, told[0].to, told[0].applied), (1, 10, 4, true));
 }
 
-/// A door that is always open, or refusals without Amazon's words, teach a client nothing.
+/// A client can only be tested if invalid calls are rejected, and with Amazon's own error codes.
 #[tokio::test]
 async fn calls_are_refused_as_amazon_refuses_them() {
     let (account, _queue) = start(ShopOptions { time_scale: 1e6, ..seller() }).await;
@@ -122,10 +122,10 @@ async fn calls_are_refused_as_amazon_refuses_them() {
     assert!(account.pushes().iter().all(|push| !push.applied));
 }
 
-/// A client that never meets the limit learns nothing of it; nor does one that is told how long to wait.
+/// A client's backoff is only tested if it reaches the rate limit and gets no `Retry-After`.
 #[tokio::test]
 async fn five_patches_at_once_and_no_more() {
-    // None comes back while a busy machine makes them.
+    // The rate is so low that the bucket does not refill during the calls, even on a busy machine.
     let mut options = seller();
     options.amazon.plans.patch = UsagePlan { per_second: 0.001, burst: 5.0 };
     let (account, _queue) = start(options).await;
@@ -152,7 +152,7 @@ async fn five_patches_at_once_and_no_more() {
     assert_eq!(items[1]["fulfillmentAvailability"][0]["quantity"], 10);
 }
 
-/// The whole way of a feed; its id.
+/// Uploads a document and creates a feed from it. Returns the feed's id.
 async fn feed(account: &SimulatedShop, token: &str, messages: Value) -> String {
     let content = json!({"contentType": "application/json"});
     let documents = "/feeds/2021-06-30/documents";
@@ -176,7 +176,7 @@ async fn feed(account: &SimulatedShop, token: &str, messages: Value) -> String {
     made.json()["feedId"].as_str().unwrap().to_owned()
 }
 
-/// What a feed comes to.
+/// Waits until a feed has ended, and returns it.
 async fn ended(account: &SimulatedShop, token: &str, id: &str) -> Value {
     soon(async {
         loop {
@@ -259,7 +259,7 @@ async fn feeds_fail_on_order() {
     }
 }
 
-/// Whoever sets by hand, or while nobody answers, must be seen too.
+/// The account must also show a quantity that is set by hand, or by a call that gets no response.
 #[tokio::test]
 async fn a_call_that_is_not_answered_is_carried_out() {
     let (account, _queue) = start(seller()).await;

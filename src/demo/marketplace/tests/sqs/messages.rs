@@ -132,7 +132,7 @@ async fn visibility_can_be_changed_while_in_flight() {
     assert_eq!(changes, 2);
 }
 
-/// A batch is answered 200 though some of it failed: whoever reads only the status loses the rest.
+/// A batch gets 200 even if some entries fail. A client that reads only the status misses those failures.
 #[tokio::test]
 async fn a_batch_fails_in_part() {
     let queue = open(options()).await;
@@ -279,7 +279,8 @@ async fn messages_come_out_of_order_and_all() {
     assert!(!run(20).await);
 }
 
-/// A message that nobody receives in time is gone: whoever was away for longer must ask elsewhere.
+/// A message that nobody receives within the retention period is dropped. A consumer that was down for longer needs
+/// another source.
 #[tokio::test]
 async fn old_messages_are_dropped() {
     let retention = Duration::from_secs(60);
@@ -295,7 +296,7 @@ async fn old_messages_are_dropped() {
     assert!(receive(&queue).await.is_empty());
 }
 
-/// Arguments outside their bounds are refused and not bent.
+/// Arguments outside their bounds are rejected, not clamped.
 #[tokio::test]
 async fn wrong_arguments_are_refused() {
     let queue = open(QueueOptions { in_flight_max: 1, ..options() }).await;

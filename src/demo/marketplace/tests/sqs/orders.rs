@@ -1,4 +1,4 @@
-//! What the orders API answers: the way to whatever no notification told of.
+//! The orders API, which finds the changes that no notification reported.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -88,7 +88,7 @@ fn sum<'a>(orders: impl IntoIterator<Item = &'a Value>) -> BTreeMap<String, Tota
     ledger
 }
 
-/// With every notification dropped, who asks must still find the whole truth.
+/// Even if every notification is dropped, polling must find all orders.
 #[tokio::test]
 async fn the_orders_add_up_to_what_is_expected() {
     let mut options = unlimited(busy());
@@ -151,8 +151,8 @@ async fn an_order_is_found_only_after_the_lag() {
     assert_eq!(one.body["order"]["orderId"], json!(order_id(order)));
 }
 
-/// A reader written against the published model must find all it needs, and its traps: what became of
-/// an order is only there if asked for, and times are to the second.
+/// A reader written against the published model must find all its fields, and both of its pitfalls: the fulfillment is
+/// only included on request, and times are in whole seconds.
 #[tokio::test]
 async fn an_order_has_the_published_shape() {
     let mut options = unlimited(seller());
@@ -243,7 +243,7 @@ async fn a_search_by_creation_finds_an_order_that_changed_later() {
     }
 }
 
-/// A token opens the door for an hour and not longer; without one it stays shut.
+/// A token is valid for one hour. Calls without a valid token are rejected.
 #[tokio::test]
 async fn only_a_living_token_is_let_in() {
     let (account, _queue) = start(unlimited(seller())).await;
@@ -270,7 +270,7 @@ async fn only_a_living_token_is_let_in() {
     assert!(denied.status == 403 && details.contains("expired"), "{details}");
 }
 
-/// Who asks more often than the usage plan allows is refused, without being told when to come back.
+/// A call beyond the usage plan is rejected without a `Retry-After`.
 #[tokio::test]
 async fn searches_have_a_quota() {
     let (account, _queue) = start(seller()).await;

@@ -1,5 +1,5 @@
-//! Who is let in. The requests are signed by the AWS crate and verified by the queue's own code, so that
-//! neither can be wrong alone.
+//! Authentication. The AWS crate signs the requests and the queue's own code verifies them, so a bug in either fails
+//! the tests.
 
 use marketplace::sqs::{Credentials, QueueOptions};
 use serde_json::json;
@@ -9,7 +9,7 @@ use crate::common::{Answered, send};
 
 const BODY: &str = r#"{"QueueUrl":"http://sqs.us-east-1.amazonaws.com/123456789012/orders"}"#;
 
-/// What a signer does wrong.
+/// A mistake in signing.
 type Change = fn(&mut Signer);
 
 async fn signed(options: QueueOptions, change: impl FnOnce(&mut Signer)) -> Answered {
