@@ -16,7 +16,7 @@ use tokio::runtime::Runtime;
 
 use crate::Fallible;
 use crate::goods::Goods;
-use crate::node::{PROPOSE, answers, build, built_by_child, plan, receive};
+use crate::node::{PROPOSE, answers, built_by_child, plan, receive};
 
 pub(crate) const DAYS: u64 = 365;
 const GOODS: Goods = Goods { skus: 5_000, is_shipped: true };
@@ -60,7 +60,7 @@ pub(crate) fn run(runtime: &Runtime, days: u64) -> Fallible<()> {
 pub(crate) fn build(runtime: &Runtime, config: &Path, days: u64) -> Fallible<()> {
     join_cgroup(process::id())?;
     clock::simulate(clock::now_ms() - days * DAY_MS);
-    runtime.block_on(build(config, async |raft: &Raft| sell(raft, days).await))?;
+    runtime.block_on(crate::node::build(config, async |raft: &Raft| sell(raft, days).await))?;
     check_memory("snapshot and stop", process::id())
 }
 
