@@ -33,7 +33,7 @@ use crate::types::{Core, Member};
 /// Timeout for another node to say whether it still belongs to the cluster that was backed up.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for the restored node to become the leader of its own one-node cluster.
-const LEADS: Duration = Duration::from_secs(30);
+const LEADERSHIP_TIMEOUT: Duration = Duration::from_secs(30);
 /// More entries than any cluster commits in a millisecond.
 const ENTRIES_A_MS: u64 = 256;
 /// The node id in the vote of a node that restores a backup. No node has this id.
@@ -153,7 +153,7 @@ impl Founder<'_> {
         // reason.
         let mut metrics = self.core.metrics();
         let leads = wait_for(&mut metrics, |now| now.state == ServerState::Leader);
-        let _ = tokio::time::timeout(LEADS, leads).await;
+        let _ = tokio::time::timeout(LEADERSHIP_TIMEOUT, leads).await;
         Ok(())
     }
 

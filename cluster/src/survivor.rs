@@ -24,7 +24,7 @@ use crate::status::wait_for;
 use crate::transport::message::Append;
 
 /// Timeout for the node to become the leader.
-const LEADS: Duration = Duration::from_secs(30);
+const LEADERSHIP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The nodes that this node has removed without their consent. Clones share them.
 #[derive(Clone)]
@@ -96,7 +96,7 @@ impl Founder<'_> {
         let leads = wait_for(&mut metrics, |now| {
             now.state == ServerState::Leader && now.current_term > term
         });
-        match tokio::time::timeout(LEADS, leads).await {
+        match tokio::time::timeout(LEADERSHIP_TIMEOUT, leads).await {
             Ok(Some(())) => Ok(others.into_keys().collect()),
             _ => Err(unknown(&"this node does not lead yet; ask again")),
         }

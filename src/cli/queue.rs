@@ -15,7 +15,7 @@ use schema::queue::{
 };
 
 /// Timeout for a redrive of all dead letters.
-const REDRIVE: Duration = Duration::from_secs(600);
+const REDRIVE_TIMEOUT: Duration = Duration::from_secs(600);
 
 #[derive(Subcommand)]
 pub(super) enum QueueCommand {
@@ -190,7 +190,8 @@ pub(super) async fn run(command: QueueCommand) -> Result<(), CommandError> {
             let ids = (!ids.is_empty()).then_some(ids);
             let request = Redrive { ids, which: which.into(), filter: filter.into() };
             let redriven =
-                fetch_with_timeout(&target, calls::redrive(&topic, &request), REDRIVE).await?;
+                fetch_with_timeout(&target, calls::redrive(&topic, &request), REDRIVE_TIMEOUT)
+                    .await?;
             show(&target, &redriven, |redriven| {
                 vec![vec![format!("{} messages are tried again", redriven.messages)]]
             });

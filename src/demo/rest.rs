@@ -17,11 +17,11 @@ use super::visitor::Influence;
 use super::{books, supplier, verdict};
 use runtime::terminal::print_line;
 
-/// The timeout of the wait. `MOST_BUSY` applies on a busy machine or with late webhooks.
-const MOST: Duration = Duration::from_secs(150);
-const MOST_BUSY: Duration = Duration::from_secs(360);
+/// The timeout of the wait. `TIMEOUT_BUSY` applies on a busy machine or with late webhooks.
+const TIMEOUT: Duration = Duration::from_secs(150);
+const TIMEOUT_BUSY: Duration = Duration::from_secs(360);
 /// The longest wait for results that the visitor's changes may have made impossible.
-const MOST_INFLUENCED: Duration = Duration::from_secs(10);
+const TIMEOUT_INFLUENCED: Duration = Duration::from_secs(10);
 /// Time between two reports.
 const SAY_EVERY: Duration = Duration::from_secs(15);
 /// Time between two checks.
@@ -68,10 +68,10 @@ pub(super) async fn settle(
         } else {
             Influence::Orders
         };
-        if influence >= excuse && elapsed >= MOST_INFLUENCED {
+        if influence >= excuse && elapsed >= TIMEOUT_INFLUENCED {
             return None;
         }
-        let most = if machine.is_busy() || has_late_webhooks { MOST_BUSY } else { MOST };
+        let most = if machine.is_busy() || has_late_webhooks { TIMEOUT_BUSY } else { TIMEOUT };
         if elapsed >= most {
             return Some(what);
         }

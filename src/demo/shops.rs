@@ -16,7 +16,7 @@ use super::{BUFFER, DemoOptions, FRAME, numbers, sku};
 use marketplace::connect::{shop_config, shop_listing, shop_target};
 
 /// How long a shop may take to find a node for its handshake.
-const HANDSHAKE: Duration = Duration::from_secs(20);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The SKU that is edited in the first shop.
 const EDITED: u64 = 5;
@@ -247,7 +247,7 @@ impl DemoShops {
     /// Waits until the handshakes of all shops have succeeded.
     pub(super) async fn subscribed(&self) {
         for shop in &self.shops {
-            let _ = tokio::time::timeout(HANDSHAKE, shop.subscribed()).await;
+            let _ = tokio::time::timeout(HANDSHAKE_TIMEOUT, shop.subscribed()).await;
         }
     }
 

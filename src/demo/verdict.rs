@@ -14,7 +14,7 @@ use driver::Node;
 use runtime::terminal::print_line;
 
 /// How long it tries to compare all replicas at the same index.
-const COMPARED: Duration = Duration::from_secs(30);
+const COMPARE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The data of the verdict.
 #[derive(Default)]
@@ -138,7 +138,7 @@ async fn check_replicas(nodes: &Nodes, channels: &Shown, findings: &mut Findings
             findings.worst_ms = findings.worst_ms.max(worst);
         }
     }
-    let until = tokio::time::Instant::now() + COMPARED;
+    let until = tokio::time::Instant::now() + COMPARE_TIMEOUT;
     loop {
         let (mut digests, mut indices, mut by_region) =
             (BTreeSet::new(), BTreeSet::new(), Vec::new());

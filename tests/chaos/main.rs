@@ -32,9 +32,10 @@ use tokio::time::Instant;
 use world::World;
 
 /// The default duration of the faults. It is short because this is one of many tests.
-const USUALLY: Duration = Duration::from_secs(80);
+const DEFAULT_DURATION: Duration = Duration::from_secs(80);
 /// Timeout for everything before and after the faults.
-const AROUND: Duration = Duration::from_secs(240).saturating_add(stores::EXACT_WITHIN);
+const SETUP_AND_CHECK_TIMEOUT: Duration =
+    Duration::from_secs(240).saturating_add(stores::EXACT_WITHIN);
 /// The timeout of a sender, which is Shopify's.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// The pause between two orders of one sender.
@@ -55,7 +56,8 @@ fn number(name: &str) -> Option<u64> {
 #[test]
 fn every_promise_is_kept_whatever_fails() {
     let seed = number("SEED").unwrap_or(9);
-    let lasts = number("MINUTES").map_or(USUALLY, |minutes| Duration::from_secs(60 * minutes));
+    let lasts =
+        number("MINUTES").map_or(DEFAULT_DURATION, |minutes| Duration::from_secs(60 * minutes));
     println!("the plan of SEED={seed}, for {lasts:?}");
     let world = match World::new(seed) {
         Ok(world) => world,
@@ -66,7 +68,9 @@ fn every_promise_is_kept_whatever_fails() {
     // Clients and stores also run in a network of their own.
     let here = world.wan.places[0].clone();
     here.run(|| {
-        let all = async { tokio::time::timeout(lasts + AROUND, chaos(world, seed, lasts)).await };
+        let all = async {
+            tokio::time::timeout(lasts + SETUP_AND_CHECK_TIMEOUT, chaos(world, seed, lasts)).await
+        };
         let kept = here.runtime().block_on(all);
         let broken = kept.expect("it must end in time");
         assert!(broken.is_empty(), "SEED={seed}: {broken:#?}");

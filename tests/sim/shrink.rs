@@ -23,7 +23,7 @@ pub(super) fn shrink(found: RunResult, timeout: Duration) -> SimPlan {
     }
     let mut chunks = 2;
     while chunks <= 128 && super::processor_time() < until {
-        shortest = without_pieces(shortest, chunks, until);
+        shortest = without_chunks(shortest, chunks, until);
         chunks *= 2;
     }
     shortest.plan
@@ -38,7 +38,7 @@ fn half(plan: &SimPlan) -> Option<SimPlan> {
 }
 
 /// Leaves out one piece after another, first of the kinds of fault, then of the events.
-fn without_pieces(mut shortest: RunResult, chunks: usize, until: Duration) -> RunResult {
+fn without_chunks(mut shortest: RunResult, chunks: usize, until: Duration) -> RunResult {
     let kinds: Vec<_> = shortest.plan.kinds.iter().collect();
     for chunk in kinds.chunks(kinds.len().div_ceil(chunks).max(1)) {
         let mut plan = shortest.plan.clone();

@@ -299,7 +299,7 @@ struct Stream<'r>(&'r mut dyn Read);
 
 impl Stream<'_> {
     /// Up to this many bytes are allocated before they have arrived.
-    const BELIEVED_MAX: u64 = 64 * 1024;
+    const PREALLOCATED_BYTES_MAX: u64 = 64 * 1024;
 
     // Inlining this function would also enlarge the code that decodes each field from a slice.
     #[inline(never)]
@@ -320,7 +320,7 @@ impl Stream<'_> {
     }
 
     fn exactly(&mut self, length: u64) -> io::Result<Vec<u8>> {
-        if length <= Self::BELIEVED_MAX {
+        if length <= Self::PREALLOCATED_BYTES_MAX {
             let mut bytes = vec![0; usize::try_from(length).map_err(io::Error::other)?];
             self.0.read_exact(&mut bytes)?;
             return Ok(bytes);

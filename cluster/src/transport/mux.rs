@@ -25,7 +25,7 @@ const WAITING_MAX: usize = 1024;
 const WRITE_BYTES: usize = 64 * 1024;
 /// The smoothing divisor of the round-trip estimate: the estimate follows a longer round trip after about this many
 /// pings.
-const ROUND_TRIPS: u32 = 16;
+const ROUND_TRIP_SMOOTHING: u32 = 16;
 /// How long a connection that is replaced waits for its last answers.
 const DRAIN_MAX: Duration = Duration::from_secs(3);
 
@@ -192,7 +192,7 @@ fn refuse(call: Option<WaitingCall>, error: &io::Error) {
 
 /// Returns the new round-trip estimate, which falls at once and rises slowly.
 fn closer(estimate: Duration, measured: Duration) -> Duration {
-    measured.min(estimate + measured.saturating_sub(estimate) / ROUND_TRIPS)
+    measured.min(estimate + measured.saturating_sub(estimate) / ROUND_TRIP_SMOOTHING)
 }
 
 async fn next_response(wire: &mut Wire) -> io::Result<CallResponse> {

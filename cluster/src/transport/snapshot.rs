@@ -25,7 +25,7 @@ const CHUNKS_WAITING: usize = 4;
 /// How often the receiver reports that it is still working.
 pub(crate) const WORKING_EVERY: Duration = Duration::from_secs(1);
 /// The timeout after which the other side counts as lost. A disk may stall for seconds, but not for this long.
-const STALL: Duration = Duration::from_secs(20);
+const STALL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Sends a snapshot and waits until it is installed. Returns the peer's vote, which is higher than ours if the peer
 /// refused.
@@ -44,7 +44,7 @@ pub(crate) async fn send(
     };
     send_chunks(wire, export).await?;
     loop {
-        match wire::receive_within(wire, STALL).await? {
+        match wire::receive_within(wire, STALL_TIMEOUT).await? {
             Install::Working => {}
             Install::Done { vote } => return Ok(vote),
             Install::Failed(reason) => return Err(io::Error::other(reason)),
@@ -107,7 +107,7 @@ impl Installer {
         wire: &mut Wire,
         from: u64,
     ) -> io::Result<(Vote, ReceivedSnapshot)> {
-        let begin: SnapshotChunk = wire::receive_within(wire, STALL).await?;
+        let begin: SnapshotChunk = wire::receive_within(wire, STALL_TIMEOUT).await?;
         let SnapshotChunk::Begin { vote, header } = begin else { return Err(out_of_order()) };
         check(vote, &header, from)?;
         Ok((vote, self.receive_chunks(wire, header).await?))
@@ -124,7 +124,7 @@ impl Installer {
         let mut file = tokio::fs::File::from_std(file);
         let (mut count, mut sum) = (0_u64, crc32fast::Hasher::new());
         loop {
-            match wire::receive_within(wire, STALL).await? {
+            match wire::receive_within(wire, STALL_TIMEOUT).await? {
                 SnapshotChunk::Bytes(chunk) => {
                     sum.update(&chunk.0);
                     count += u64::try_from(chunk.0.len()).map_err(io::Error::other)?;
@@ -217,7 +217,7 @@ fn wrong(what: &str) -> io::Error {
 }
 
 async fn within<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-    tokio::time::timeout(STALL, work).await.map_err(io::Error::other)?
+    tokio::time::timeout(STALL_TIMEOUT, work).await.map_err(io::Error::other)?
 }
 
 /// Cuts the written bytes into pieces, and blocks while enough pieces wait to be sent.

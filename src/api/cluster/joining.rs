@@ -39,7 +39,7 @@ use schema::joining::{
 const SHARED_SECTIONS: [&str; 9] =
     ["channel", "console", "endpoint", "ingest", "notify", "outgoing", "queue", "raft", "route"];
 /// How long a join waits until this node sees the new member.
-const SEEN: Duration = Duration::from_secs(5);
+const MEMBER_SEEN_TIMEOUT: Duration = Duration::from_secs(5);
 const ANOTHER: &str = "`stockraft cluster invite` makes another";
 
 /// The key under which an invitation is recorded as `made` or as `used`. It includes the expiry, so nobody can extend
@@ -286,7 +286,7 @@ pub(crate) async fn join(
     // Another node may have given the same id away meanwhile. A repeated request then gets the next one.
     let mut status = admin.raft.watch();
     let seen = status.wait_for(|status| status.members.iter().any(|peer| peer.member == member));
-    if !matches!(tokio::time::timeout(SEEN, seen).await, Ok(Ok(_))) {
+    if !matches!(tokio::time::timeout(MEMBER_SEEN_TIMEOUT, seen).await, Ok(Ok(_))) {
         return Err(Problem::unavailable("the node was not added yet".into()));
     }
     tracing::info!(

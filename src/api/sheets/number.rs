@@ -4,7 +4,7 @@ use crate::columns::is_among;
 use crate::{name, quoted};
 
 /// Words that may follow a number of pieces.
-const CHUNKS: &str = "pc pcs pcs. piece pieces unit units ea each x stk stk. stück";
+const UNIT_WORDS: &str = "pc pcs pcs. piece pieces unit units ea each x stk stk. stück";
 
 /// Formats a number of a workbook or of JSON. A fraction never gets exactly three digits, because `1.250` could be read
 /// as 1250. A number with more digits than a spreadsheet keeps gets an exponent, as in the spreadsheet.
@@ -99,7 +99,7 @@ impl Digits {
             name::folded(cell).map(|c| if matches!(c, '−' | '–') { '-' } else { c }).collect();
         let number = text.trim_end_matches(|c: char| c.is_alphabetic() || c == '.');
         let unit = text.get(number.len()..).unwrap_or_default();
-        let text = if is_among(unit, CHUNKS) { number } else { &text };
+        let text = if is_among(unit, UNIT_WORDS) { number } else { &text };
         let text = text.trim_start_matches('\'').trim();
         let bracketed = text.strip_prefix('(').and_then(|text| text.strip_suffix(')'));
         let negative = bracketed.or(text.strip_prefix('-')).or(text.strip_suffix('-'));

@@ -12,7 +12,7 @@ const SAMPLE_BYTES: usize = 512;
 /// Bytes by which a code page is recognised. The detector is slow, so it gets only lines that are not ASCII.
 const CODE_PAGE_SAMPLE_BYTES: usize = 64 << 10;
 /// The first bytes of file types that hold no table, each with an error that names the fix.
-const OTHERS: [(&[u8], &str); 4] = [
+const NON_TABLE_SIGNATURES: [(&[u8], &str); 4] = [
     (b"%PDF", "this is a PDF document; export the table as CSV or xlsx"),
     (b"\x1f\x8b", "this is a gzip archive; unpack it first"),
     (b"\x89PNG", "this is a picture; export the table as CSV or xlsx"),
@@ -31,7 +31,9 @@ pub(crate) fn decode<'a>(
     label: Option<&str>,
     reading: &mut Reading,
 ) -> Result<Cow<'a, str>, LineError> {
-    if let Some((_, reason)) = OTHERS.iter().find(|(begin, _)| bytes.starts_with(begin)) {
+    if let Some((_, reason)) =
+        NON_TABLE_SIGNATURES.iter().find(|(begin, _)| bytes.starts_with(begin))
+    {
         return Err(LineError::new(1, *reason));
     }
     let named = label.map(|label| {

@@ -17,7 +17,7 @@ use crate::cli::output::{line, show};
 use crate::cli::{CommandError, NodeAddress, Output};
 
 /// The pause between two looks at the progress.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Args)]
 pub(crate) struct TestArgs {
@@ -75,7 +75,7 @@ async fn follow(
         if !test.is_running {
             return Ok(test);
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
         test = client.send_request(&calls::get_channel_test(channel)).await.inspect_err(|_| {
             print_error("the test was interrupted. A lowered listing is restored within 5 minutes");
         })?;

@@ -24,7 +24,7 @@ use crate::settings::{ChannelConfig, Millis};
 /// How long a reading is doubted although sales could explain it too.
 pub const LAG: Duration = Duration::from_secs(180);
 /// How long an expired setting is kept. The pusher asks whether a reading lagged only when its whole batch is read.
-const SETTLING: Duration = Duration::from_secs(60);
+const EXPIRED_RETENTION: Duration = Duration::from_secs(60);
 /// The largest raise that a few sales can undo while readings may lag.
 const SMALL_RAISE_MAX: i64 = 5;
 
@@ -176,7 +176,7 @@ impl RecentSettings {
         let mut inner = self.inner.lock();
         if inner.swept.elapsed() >= LAG {
             inner.swept = Instant::now();
-            let is_needed = |old: &ReplacedStock| Instant::now() < old.deadline + SETTLING;
+            let is_needed = |old: &ReplacedStock| Instant::now() < old.deadline + EXPIRED_RETENTION;
             inner.offers.retain(|_, setting| setting.replaced.iter().any(is_needed));
         }
         inner

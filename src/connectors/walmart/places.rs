@@ -15,7 +15,7 @@ use crate::places::{ListedPlace, listed, text};
 
 const PATH: &str = "/v3/settings/shipping/shipnodes";
 /// How long the types of the ship nodes count as known.
-const KEEP: Duration = Duration::from_secs(3_600);
+const NODE_TYPES_TTL: Duration = Duration::from_secs(3_600);
 
 /// The operator of a ship node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,7 +82,7 @@ pub(super) struct KnownNodes(Mutex<Option<(NodeTypes, Instant)>>);
 impl KnownNodes {
     pub(super) async fn types(&self, seller: &Account) -> Result<NodeTypes, PushError> {
         let mut cache = self.0.lock().await;
-        if let Some((types, _)) = cache.as_ref().filter(|(_, at)| at.elapsed() < KEEP) {
+        if let Some((types, _)) = cache.as_ref().filter(|(_, at)| at.elapsed() < NODE_TYPES_TTL) {
             return Ok(types.clone());
         }
         let types = match ship_nodes(seller).await {

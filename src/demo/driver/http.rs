@@ -15,7 +15,7 @@ use runtime::http::root;
 use serde_json::Value;
 
 /// Timeout for one answer.
-const ANSWER: Duration = Duration::from_secs(20);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The address of a listener. A bare port number means loopback.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,7 +76,7 @@ impl Default for Http {
 impl Http {
     /// A client with a timeout of 20 s for an answer.
     pub fn new() -> Self {
-        Self::patient(ANSWER)
+        Self::patient(RESPONSE_TIMEOUT)
     }
 
     /// A client with a given timeout for an answer.

@@ -57,7 +57,7 @@ const UNFINISHED: &str = ".part";
 /// How often the clock is read. It may be set while a backup is awaited.
 const CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// Timeout of the read barrier before a backup, which waits until this node has applied all committed changes.
-const CURRENT: Duration = Duration::from_secs(10);
+const BARRIER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause before a failed backup is tried again.
 const RETRY_MS: u64 = 10 * 60 * 1_000;
 
@@ -166,7 +166,7 @@ impl Maker {
     async fn make(&self, now: u64) -> Result<u64, String> {
         // Catch up first. A stale backup would get the newest name, so a restore would choose it, and retention would
         // delete a better one.
-        let current = self.member.raft.barrier(CURRENT).await;
+        let current = self.member.raft.barrier(BARRIER_TIMEOUT).await;
         current.map_err(|error| {
             format!("this node may lack committed changes, and makes no stale backup: {error}")
         })?;

@@ -35,7 +35,7 @@ const COMMANDS_MAX: usize = 20;
 /// Fewest cases from which a p99 is computed.
 const CASES_MIN: u64 = 20;
 /// The share by which a velocity or a lag must change before it is proposed: a tenth.
-const MATTERS: f64 = 0.1;
+const RELATIVE_CHANGE_MIN: f64 = 0.1;
 /// A lower velocity counts as 0, in millionths of a unit an hour: one unit in more than a year.
 const VELOCITY_MIN: u64 = 100;
 
@@ -214,7 +214,7 @@ pub fn lag_of(data: &Data, channel: &str) -> (u64, bool) {
 }
 
 fn matters(before: f64, now: f64) -> bool {
-    (now - before).abs() > MATTERS * before
+    (now - before).abs() > RELATIVE_CHANGE_MIN * before
 }
 
 /// The velocity now, in millionths of a unit an hour.

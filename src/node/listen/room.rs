@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 /// How long a stranger is safe before it may be disconnected for others.
-const STRANGE: Duration = Duration::from_secs(1);
+const STRANGER_GRACE: Duration = Duration::from_secs(1);
 /// How long an authenticated client is safe before it may be asked to leave.
 const AUTHENTICATED_GRACE: Duration = Duration::from_secs(5);
 /// How long a client has to leave before the next one must.
@@ -106,7 +106,7 @@ impl SharedCapacity {
 
     async fn some_give_way(&self) {
         let next = self.occupants.lock().next(self.units);
-        let Some((_, until)) = next else { return sleep(STRANGE).await };
+        let Some((_, until)) = next else { return sleep(STRANGER_GRACE).await };
         sleep_until(until).await;
         let leave: Vec<Stay> = {
             let mut occupants = self.occupants.lock();
@@ -126,7 +126,7 @@ impl SharedCapacity {
         let mut occupants = self.occupants.lock();
         occupants.came += 1;
         let number = occupants.came;
-        occupants.strangers.insert(number, Stay { until: Instant::now() + STRANGE, ends });
+        occupants.strangers.insert(number, Stay { until: Instant::now() + STRANGER_GRACE, ends });
         Guest { room: Arc::clone(self), number }
     }
 }
@@ -191,7 +191,7 @@ mod tests {
         };
         there.push(comes(&room, true).await);
         assert_eq!(left(&there), [false, true, false, false, false]);
-        assert!(began.elapsed() >= STRANGE, "he had his time");
+        assert!(began.elapsed() >= STRANGER_GRACE, "he had his time");
         // More than half of the clients are authenticated by now.
         there.push(comes(&room, false).await);
         assert_eq!(left(&there), [true, true, false, false, false, false]);

@@ -22,7 +22,7 @@ use crate::metrics::notes::{ChannelWork, NoteKind};
 use crate::replica::cluster_view::ClusterView;
 
 /// The shortest time between two preparations of the client on a node that does not poll.
-const PREPARED: Duration = Duration::from_secs(60);
+const PREPARE_INTERVAL_MIN: Duration = Duration::from_secs(60);
 
 struct OrderPolls {
     time: ClusterTime,
@@ -101,7 +101,8 @@ impl<A: ClusterView, S: RecordStore> Job<A, S> for OrderPolls {
         poller.metrics.set_poll_rate(name, None);
         poller.note_vanished(0);
         if Instant::now() >= self.prepare_at {
-            self.prepare_at = Instant::now() + poller.channel.poll.every().duration().max(PREPARED);
+            self.prepare_at =
+                Instant::now() + poller.channel.poll.every().duration().max(PREPARE_INTERVAL_MIN);
             if let Err(error) = poller.source.prepare().await {
                 tracing::debug!(channel = name, %error, "it is asked again later");
             }

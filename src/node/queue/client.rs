@@ -33,10 +33,10 @@ const REQUESTS_MAX: usize = 512;
 const MESSAGES_MAX: usize = 4_096;
 const BYTES_MAX: usize = 1 << 20;
 /// Timeout of a commit.
-const AGREEMENT: Duration = Duration::from_secs(5);
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How often the numbers of published and finished messages are recorded.
-const NOTED: Duration = Duration::from_secs(5);
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
 /// Recorded numbers that are kept: those of one minute.
 const NOTES: usize = 12;
 
@@ -121,7 +121,7 @@ fn totals(topic: &Topic) -> (u64, u64) {
 }
 
 async fn record(cluster: impl ClusterView, notes: Arc<Mutex<Notes>>, stop: CancellationToken) {
-    let mut every = tokio::time::interval(NOTED);
+    let mut every = tokio::time::interval(SAMPLE_INTERVAL);
     loop {
         tokio::select! {
             biased;
@@ -224,7 +224,7 @@ async fn propose(
     let (requests, responses): (Vec<QueueRequest>, Vec<_>) =
         batch.into_iter().map(|waiting| (waiting.request, waiting.responder)).unzip();
     let command = codec::encode_sized(&Command::Queue(requests));
-    let proposed = cluster.propose_encoded(command, AGREEMENT).await;
+    let proposed = cluster.propose_encoded(command, COMMIT_TIMEOUT).await;
     drop(permit);
     let replied = proposed.map_err(|error| NoQueueResponse::Proposal(Arc::new(error)));
     let replied = replied.and_then(|reply| match codec::decode(&reply.bytes) {

@@ -32,7 +32,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const RECHECK_DELAY: Duration = Duration::from_secs(3);
 /// The pause after a recheck of open findings is at least this many times as long as the recheck, which bounds its CPU
 /// use.
-const FOLLOW_UP_PARTS: u32 = 100;
+const RECHECK_PAUSE_FACTOR: u32 = 100;
 /// Movements of one SKU that are searched for sales without an order.
 const MOVEMENTS_MAX: usize = 10_000;
 /// The time for which an ERP may reserve units for an order that the ledger does not count, before that is a finding.
@@ -75,7 +75,7 @@ async fn step(admin: &AdminApi, follow_up_at: &mut Instant) -> Result<(), Proble
         return Ok(());
     }
     let mut findings = collect_findings(admin).await?;
-    *follow_up_at = Instant::now() + RECHECK_DELAY.max(began.elapsed() * FOLLOW_UP_PARTS);
+    *follow_up_at = Instant::now() + RECHECK_DELAY.max(began.elapsed() * RECHECK_PAUSE_FACTOR);
     if !is_due {
         findings.retain(|subject, _| audit.findings.contains_key(subject));
         for (subject, finding) in audit.findings.iter().filter(|(_, finding)| finding.is_repaired) {

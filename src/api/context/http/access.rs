@@ -24,7 +24,7 @@ use schema::access::{TokenDetails, TokenScope};
 
 /// Delay of the response to a wrong token. The connection is closed afterwards. Requests with a valid token are never
 /// delayed, however many wrong ones come.
-const WRONG: Duration = Duration::from_millis(100);
+const FAILED_LOGIN_DELAY: Duration = Duration::from_millis(100);
 /// Failed logins that are logged in one window. Further ones are only counted, so that guesses cannot fill the disk.
 const FAILURES_LOGGED_MAX: u64 = 60;
 const FAILURES_WINDOW: Duration = Duration::from_secs(60);
@@ -63,7 +63,7 @@ pub async fn failed_login(from: Option<SocketAddr>, path: &str, person: Option<&
             tracing::warn!(from, path, person, total = failed.total, "a login failed");
         }
     }
-    tokio::time::sleep(WRONG).await;
+    tokio::time::sleep(FAILED_LOGIN_DELAY).await;
 }
 
 /// An internal header with the name of the request's token. A value from the client is overwritten.

@@ -25,7 +25,7 @@ use schema::movements::{
 };
 
 /// The reason for movements that were refused only because another one was.
-const OTHERS: &str = "another movement of the request was refused";
+const BATCH_REFUSED_REASON: &str = "another movement of the request was refused";
 const ID_REUSED: &str = "another movement with this id was applied";
 
 /// Records movements. Each id is applied once.
@@ -90,7 +90,9 @@ pub(crate) async fn post(
     let mut outcomes = outcomes.into_iter();
     let mut became = |wrong: Option<String>| match wrong {
         Some(reason) => MovementOutcome::Rejected(reason),
-        None => outcomes.next().unwrap_or_else(|| MovementOutcome::Rejected(OTHERS.into())),
+        None => outcomes
+            .next()
+            .unwrap_or_else(|| MovementOutcome::Rejected(BATCH_REFUSED_REASON.into())),
     };
     let outcomes: Vec<MovementOutcome> = wrong.into_iter().map(&mut became).collect();
     let refused = |outcome: &MovementOutcome| {
@@ -224,7 +226,7 @@ pub fn check(mut input: MovementInput, main: &str, data: &Data) -> Result<Moveme
 fn decode_rejection(reason: &str) -> (RejectionCode, Option<String>) {
     use RejectionCode as Code;
     let starts = [
-        (OTHERS, Code::OtherRejected, None),
+        (BATCH_REFUSED_REASON, Code::OtherRejected, None),
         (ID_REUSED, Code::IdReused, Some("id")),
         ("there is no SKU", Code::UnknownSku, Some("sku")),
         ("there is no channel", Code::UnknownChannel, Some("channel")),

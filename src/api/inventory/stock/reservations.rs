@@ -24,7 +24,7 @@ use schema::reservations::{
 };
 
 /// How long to wait for a leader before it counts as unreachable.
-const REACH: Duration = Duration::from_secs(2);
+const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
 
 fn details(id: String, reservation: &reservation::Reservation) -> ReservationDetails {
     let lines = reservation.lines.iter().map(|line| ReservationLine {
@@ -104,7 +104,8 @@ async fn beyond(
 ) -> Result<Json<ReservationDetails>, Problem> {
     // A request that was sent to an unreachable leader may still be granted, so it could not be refused. First make
     // sure that the leader answers, by a call that changes nothing.
-    let reached = admin.raft.status().leader.is_some() && admin.raft.barrier(REACH).await.is_ok();
+    let reached =
+        admin.raft.status().leader.is_some() && admin.raft.barrier(LEADER_TIMEOUT).await.is_ok();
     if reached {
         let response = commit(admin, headers, content, ApiRequest::Hold(hold)).await;
         if !response.as_ref().is_err_and(Problem::is_not_begun) {

@@ -27,7 +27,7 @@ const LIFE_S: u64 = 300;
 /// The longest life that is believed, in seconds.
 const LIFE_S_MAX: u64 = 86_400;
 /// A refused token younger than this is not renewed, because a new one would be refused too.
-const YOUNG: Duration = Duration::from_secs(60);
+const RENEWAL_AGE_MIN: Duration = Duration::from_secs(60);
 /// How long nobody asks for a token after a failure.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 
@@ -302,7 +302,7 @@ impl TokenCache {
                 if now < held.renew_at || (now < held.ends_at && waits.is_some()) {
                     return TokenStep::Use(held.token.clone());
                 }
-            } else if !held.is_adopted && now < held.since + YOUNG {
+            } else if !held.is_adopted && now < held.since + RENEWAL_AGE_MIN {
                 return TokenStep::Fail(ApiError::unauthorised(
                     "a new token is refused too".into(),
                 ));

@@ -81,7 +81,7 @@ async fn a_refused_token_is_renewed_once() {
     let api = ChannelApi::new(&fake.url).unwrap();
     token.current(None).await.unwrap();
     if let Some(held) = &mut token.cache.lock().await.held {
-        held.since = held.since.checked_sub(YOUNG).unwrap();
+        held.since = held.since.checked_sub(RENEWAL_AGE_MIN).unwrap();
     }
     let make = |token: &str| ApiCall::get("/orders").bearer(token);
     assert!(token.call(&api, make).await.unwrap().success().is_ok());

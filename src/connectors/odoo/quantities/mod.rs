@@ -58,7 +58,7 @@ struct CountRow {
 
 impl CountRow {
     /// Returns true if each count is at the right quant.
-    fn is_meant(&self) -> bool {
+    fn has_expected_quants(&self) -> bool {
         self.ids.len() == self.counts.len()
             && self
                 .counts
@@ -267,14 +267,14 @@ impl OdooStockClient {
             let is_same = at(before, one.at).is_same(after.get(&one.at).unwrap_or(&nothing));
             if !is_same {
                 put(outcomes, one.row, RowOutcome::Stale);
-            } else if !one.is_meant() {
+            } else if !one.has_expected_quants() {
                 let reason = "Odoo has several quants of this product at this location, and counts another one than is \
                            meant: open Physical Inventory, which merges them";
                 put(outcomes, one.row, RowOutcome::Held(reason.into()));
             } else if lacks_lot(one) {
                 put(outcomes, one.row, RowOutcome::Held(WITHOUT_LOT.into()));
             }
-            is_same && one.is_meant() && !lacks_lot(one)
+            is_same && one.has_expected_quants() && !lacks_lot(one)
         });
         let ids: Vec<u64> = desired.iter().flat_map(|one| one.ids.clone()).collect();
         if ids.is_empty() || self.apply(&ids, &desired, outcomes).await? {

@@ -19,7 +19,7 @@ use crate::replica::history::{self, Hash, History};
 use runtime::clock;
 
 /// A checkpoint older than this was met in a replay of the log, and nobody waits for its report.
-const OLD: u64 = 10 * 60 * 1000;
+const CHECKPOINT_AGE_MS_MAX: u64 = 10 * 60 * 1000;
 /// Timeout of one try to report, and the number of tries.
 const TIMEOUT: Duration = Duration::from_secs(10);
 const TRIES: u32 = 6;
@@ -48,7 +48,7 @@ pub async fn run(node: u64, cluster: ClusterMember, scrub: Arc<Notify>, stop: Ca
 fn is_new(frozen: &Frozen, node: u64) -> bool {
     let reports = frozen.data.checkpoints.get(&frozen.index);
     let open = reports.is_some_and(|reports| !reports.contains_key(&node));
-    open && clock::now_ms().saturating_sub(frozen.data.now) < OLD
+    open && clock::now_ms().saturating_sub(frozen.data.now) < CHECKPOINT_AGE_MS_MAX
 }
 
 async fn report(node: u64, cluster: &ClusterMember, frozen: Arc<Frozen>) {

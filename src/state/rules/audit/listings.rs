@@ -23,7 +23,7 @@ use crate::{Data, Engine, Id, Millis};
 
 /// A split kit or component may lack room for its share: in a sum, or beside a related SKU that is not split. The audit
 /// then accepts any quantity down to its target divided by this number.
-const OVERLAPPING_PARTS: i64 = 4;
+const OVERLAP_TARGET_DIVISOR: i64 = 4;
 
 /// The quantities that are right for a listing, without the units that its channel has set aside. `min <= max`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,7 +89,7 @@ impl Data {
             && (self.kits.is_component(sku) || self.kits.components(sku).is_some())
             && (self.is_summed(sources)
                 || !self.kits.related(sku).iter().all(|related| self.is_split(related)));
-        let mut min = if overlaps { max / OVERLAPPING_PARTS } else { max };
+        let mut min = if overlaps { max / OVERLAP_TARGET_DIVISOR } else { max };
         if self.has_purchases(sku) {
             let desired = self.allocation_of((&key, sku), &listing, exposures)?.desired;
             min = min.min(desired - listing.range.set_aside()).max(0);

@@ -177,7 +177,7 @@ impl Engine {
             plan.gone.remove(&id.key);
         }
         let gone = || plan.gone.iter().map(|key| ListingId { key: key.clone(), sku: sku.into() });
-        match gone().find_map(|id| self.is_still_shown(&id)) {
+        match gone().find_map(|id| self.removal_obstacle(&id)) {
             Some(reason) if !abandon => Err(reason),
             _ => Ok(plan),
         }

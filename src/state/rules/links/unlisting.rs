@@ -16,7 +16,7 @@ use crate::{Id, Stamp};
 impl Engine {
     /// Returns the reason why a listing cannot be removed from its SKU, if there is one: it may still sell units, and
     /// no push can lower it.
-    pub(super) fn is_still_shown(&self, id: &ListingId) -> Option<String> {
+    pub(super) fn removal_obstacle(&self, id: &ListingId) -> Option<String> {
         let (channel, sku) = (id.channel(), id.sku.as_str());
         let channel_state = self.data.channels.get(channel)?;
         let listing = self.data.listing_at(id)?;

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 
 use super::run::{StepResult, TestRun};
 
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The longest wait for a listing to come to rest, for a push, and for a reading to show that push.
 const REST_WAIT: Duration = Duration::from_secs(30);
 const PUSH_WAIT: Duration = Duration::from_secs(100);
@@ -39,7 +39,7 @@ impl TestRun {
             if found.is_some() || latest <= Instant::now() {
                 return found;
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 

@@ -456,7 +456,7 @@ impl Engine {
             let shown = if abandon {
                 None
             } else {
-                listing_ids.iter().find_map(|listing_id| self.is_still_shown(listing_id))
+                listing_ids.iter().find_map(|listing_id| self.removal_obstacle(listing_id))
             };
             shown.map_or(Ok(()), Err)?;
             entries.push((key, entry));
