@@ -14,6 +14,8 @@ pub type Shown = Result<i64, NotShown>;
 /// Why a listing has no quantity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NotShown {
+    /// The channel does not know the listing.
+    Unknown,
     /// It can never be set.
     Never(String),
     /// The channel cannot say it now.
@@ -39,6 +41,7 @@ pub const UNKNOWN: &str = "the channel does not know this listing: map the SKU t
 #[must_use]
 pub fn evaluate(rows: &[QuantityRow], shown: &[Shown]) -> Vec<Option<RowOutcome>> {
     let evaluated = rows.iter().zip(shown).map(|(row, shown)| match shown {
+        Err(NotShown::Unknown) => Some(RowOutcome::Failed(UNKNOWN.into())),
         Err(NotShown::Never(reason)) => Some(RowOutcome::Failed(reason.clone())),
         Err(NotShown::Now(_)) => Some(RowOutcome::Refused),
         Ok(shown) if *shown == row.from => None,
@@ -143,7 +146,7 @@ pub fn reading_response(shown: Vec<Shown>) -> Result<TimedResponse<Vec<Option<i6
     let all_fail = shown.iter().all(|shown| matches!(shown, Err(NotShown::Now(_))));
     let value = shown.into_iter().map(|shown| match shown {
         Ok(shown) => Ok(Some(shown)),
-        Err(NotShown::Never(reason)) if reason == UNKNOWN => Ok(None),
+        Err(NotShown::Unknown) => Ok(None),
         Err(NotShown::Now(reason)) if all_fail => Err(PushError::Refused(reason)),
         Err(NotShown::Never(reason) | NotShown::Now(reason)) => Err(PushError::Suspect(reason)),
     });

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 use super::{Ebay, EbaySettings};
 use crate::api::{ApiCall, HttpResponse};
-use crate::compared::{self, NotShown, ReadFirst, Shown, UNKNOWN};
+use crate::compared::{self, NotShown, ReadFirst, Shown};
 use crate::outcome::{
     Calls, ListingReading, NOT_KNOWN, OfferAddress, PushError, QuantityApi, QuantityRow,
     RowOutcome, TimedResponse,
@@ -314,7 +314,7 @@ impl QuantityApi for EbayClient {
             ));
         }
         let each = shown.into_iter().map(|shown| match shown {
-            Err(NotShown::Never(reason)) if reason == UNKNOWN => Err(NOT_KNOWN.into()),
+            Err(NotShown::Unknown) => Err(NOT_KNOWN.into()),
             Err(NotShown::Never(reason) | NotShown::Now(reason)) => Err(reason),
             Ok(units) => Ok(units),
         });
@@ -372,7 +372,7 @@ impl Response {
                 let quantity = item.and_then(|item| item.pointer(pointer)?.as_i64());
                 Ok(quantity.unwrap_or(0))
             }
-            RowOutcome::Failed(_) if self.status_code == 404 => Err(UNKNOWN.into()),
+            RowOutcome::Failed(_) if self.status_code == 404 => Err(NotShown::Unknown),
             RowOutcome::Failed(reason) => Err(reason.into()),
             _ => Err(NotShown::Now(self.words())),
         }

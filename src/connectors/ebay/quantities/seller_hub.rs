@@ -134,7 +134,7 @@ impl Listings {
             };
             let listing =
                 match response.and_then(|found| found.as_ref().map(only_listing).transpose()) {
-                    Ok(listing) => listing.ok_or_else(|| UNKNOWN.into()),
+                    Ok(listing) => listing.ok_or(NotShown::Unknown),
                     // The Inventory API has a limit of its own, and its listings must not wait.
                     Err(ApiError::Limited { wait_ms: LIMIT_WAIT_MS.. }) => {
                         is_limited = true;
@@ -197,7 +197,7 @@ impl Listings {
                 Err(format!("the listing has variations: map each, such as {}", first.id).into())
             }
             (ListingState::Auction, ..) => Err("the quantity of an auction cannot be set".into()),
-            _ => Err(UNKNOWN.into()),
+            _ => Err(NotShown::Unknown),
         }
     }
 }
@@ -244,6 +244,7 @@ pub(super) async fn set(ebay: &Ebay, rows: &[QuantityRow]) -> Result<Vec<RowOutc
     let mut calls: Vec<Vec<Revision<'_>>> = Vec::new();
     for (index, intended) in rows.iter().enumerate() {
         outcomes.push(match listings.find(&intended.place) {
+            Err(NotShown::Unknown) => RowOutcome::Failed(UNKNOWN.into()),
             Err(NotShown::Never(reason)) => RowOutcome::Failed(reason),
             Err(NotShown::Now(reason)) => RowOutcome::Held(reason),
             Ok((listing, article)) => {

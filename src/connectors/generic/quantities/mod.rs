@@ -222,7 +222,7 @@ impl AdapterAnswers {
         let result = self.about(sku).map_err(NotShown::Now)?;
         match result.status.as_deref() {
             None | Some("done") => result.units().map_err(NotShown::Now),
-            Some("not_found") => Err(UNKNOWN.into()),
+            Some("not_found") => Err(NotShown::Unknown),
             Some("refused") => {
                 Err(NotShown::Never(result.reason().unwrap_or_else(|| NO_REASON.into())))
             }

@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 
 use super::{WoocommerceSettings, uncached, unique, unread_key};
 use crate::api::{ApiCall, ChannelApi, HttpResponse};
-use crate::compared::{self, NotShown, ReadFirst, Shown, UNKNOWN, put};
+use crate::compared::{self, NotShown, ReadFirst, Shown, put};
 use crate::outcome::{
     Calls, ListingReading, NOT_KNOWN, OfferAddress, PushError, QuantityApi, QuantityRow,
     RowOutcome, TimedResponse,
@@ -228,7 +228,7 @@ impl ReadFirst for WoocommerceClient {
             }
             for (index, id) in members {
                 let product = listed.iter().find(|product| product.id == id);
-                put(&mut shown, index, product.map_or_else(|| Err(UNKNOWN.into()), Product::shown));
+                put(&mut shown, index, product.map_or(Err(NotShown::Unknown), Product::shown));
             }
         }
         Ok(shown)
@@ -277,7 +277,7 @@ impl QuantityApi for WoocommerceClient {
         let (groups, shown) = grouped(&compared::addresses(rows));
         let group_count = groups.len();
         let unsent = |shown: Shown| match shown {
-            Err(NotShown::Never(reason)) if reason != UNKNOWN => RowOutcome::Failed(reason),
+            Err(NotShown::Never(reason)) => RowOutcome::Failed(reason),
             _ => RowOutcome::Untouched,
         };
         let mut outcomes: Vec<RowOutcome> = shown.into_iter().map(unsent).collect();
@@ -321,7 +321,7 @@ impl QuantityApi for WoocommerceClient {
         addresses: &[OfferAddress],
     ) -> Result<TimedResponse<Vec<ListingReading>>, PushError> {
         let reason = |not_shown| match not_shown {
-            NotShown::Never(reason) if reason == UNKNOWN => {
+            NotShown::Unknown => {
                 format!("{NOT_KNOWN}: {}", ErrorCode::ProductUnknown.text())
             }
             NotShown::Never(reason) | NotShown::Now(reason) => reason,
@@ -445,7 +445,7 @@ fn path(parent: Option<u64>) -> String {
 
 /// Groups listings by the call that they need. Listings that need none get their error.
 fn grouped(addresses: &[OfferAddress]) -> (Groups, Vec<Shown>) {
-    let (mut groups, mut shown) = (Groups::new(), vec![Err(UNKNOWN.into()); addresses.len()]);
+    let (mut groups, mut shown) = (Groups::new(), vec![Err(NotShown::Unknown); addresses.len()]);
     for (n, address) in addresses.iter().enumerate() {
         let parent = address.settings.get("parent_id").filter(|parent| !parent.is_empty());
         let parent = parent.map(|parent| parent.parse::<u64>());
