@@ -17,10 +17,10 @@ IN ?= state
 .PHONY: run package package-typescript test test-all test-one test-corpus test-long test-fresh test-planted planted-in-nodes planted-in-source test-plugin test-upgrade sim chaos soak check doc docs reference screenshots lint lint-plugin lint-sealed lint-scripts conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-memory bench-messages bench-offers bench-raft bench-regions bench-scale bench-upgrade seal cluster fuzz fuzz-corpus
 
 run: ## runs a local cluster with simulated shops; Ctrl-C stops it and checks the result
-	$(CARGO) --config .cargo/run.toml run --locked -- demo
+	$(CARGO) run --locked -- demo
 
 cluster: ## runs the same cluster without sales or a killed node, for manual testing
-	$(CARGO) --config .cargo/run.toml run --locked -- demo --rate 0 --calm --dir stockraft-demo
+	$(CARGO) run --locked -- demo --rate 0 --calm --dir stockraft-demo
 
 package: ## builds a Debian package, a tarball and the optimised binary with its symbols in target/package
 	$(CARGO) build --profile dist --locked --bin stockraft

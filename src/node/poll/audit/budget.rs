@@ -99,8 +99,8 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         let by_day = |per_day: u64| calls.saturating_mul(DAY_MS).checked_div(per_day);
         // The service's own limit may hold for only some of the calls.
         let by_service =
-            self.poller.channel.kind.polls.calls_per_day.and_then(|default_interval| {
-                Some(by_day(allowed.per_day).or_else(|| by_day(default_interval))?.min(DAY_MS))
+            self.poller.channel.kind.polls.calls_per_day.and_then(|calls| {
+                Some(by_day(allowed.per_day).or_else(|| by_day(calls))?.min(DAY_MS))
             });
         let by_rate = calls.saturating_mul(1_000_000) / allowed.rate_milli.max(1);
         by_rate.max(by_service.or_else(|| by_day(allowed.per_day)).unwrap_or(0))
