@@ -3,6 +3,9 @@
 //! The console decides nothing. A page reads the admin API, and a button calls it, with the token of the session. The
 //! calls stay in this process.
 //!
+//! Pages are rendered on the server. A script merges new HTML into the open page with idiomorph, so that focus and
+//! scrolling stay.
+//!
 //! | module or folder | holds |
 //! | --- | --- |
 //! | `views`, `templates/` | one file or folder for each page, and the table of addresses |

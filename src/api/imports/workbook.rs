@@ -1,5 +1,7 @@
 //! Turns a workbook into text, for a node that has got one. It runs as a process of its own, with limits on its memory and
 //! its time: see [`WORKBOOK_COMMAND`](super::WORKBOOK_COMMAND).
+//!
+//! A workbook can unpack to gigabytes, or make the library panic.
 
 use std::io::{self, Cursor, Read as _, Write as _};
 

@@ -2,6 +2,8 @@
 //!
 //! A handover needs two committed [`signals`]: the home reports its fault, and another voter offers to stand in. A voter offers
 //! only after the shop has responded to it. So nothing moves while the shop is down for all nodes.
+//!
+//! A node cannot tell its own lost route from an outage. The lease keeps both nodes from pushing at once.
 
 pub mod signals;
 

@@ -3,6 +3,8 @@
 //! Only a whole list is reported. A listing that the list leaves out is asked for alone, and has no units unless that finds some.
 //! If the channel denies some of a place's lists, the reading counts as failed. The others are still reported if they have
 //! every listing with known units.
+//!
+//! FBA and WFS also lose and find units, so their stock is mirrored, and their orders are not recorded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

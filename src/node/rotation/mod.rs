@@ -1,5 +1,7 @@
 //! Replaces the CA and the cluster key while the cluster runs. [The state](state::machine::trust) holds the progress.
 //!
+//! The log holds the steps of a rotation, never its keys.
+//!
 //! | module | holds |
 //! | --- | --- |
 //! | `new_keys` | the new keys, and the files that they replace |

@@ -1,4 +1,8 @@
 //! The cluster's own certificate authority.
+//!
+//! Each node has the CA's key, unless the operator supplies certificate files: a voter holds the ledger and the
+//! credentials' key anyway. So no node is special, and each issues its own certificate, but only a new CA shuts out a
+//! removed machine.
 
 use std::time::Duration;
 

@@ -1,4 +1,7 @@
 //! Exact quantities with a part of a unit, such as the 0.25 kg that a kit takes of a component.
+//!
+//! Channels and the API count in integers. So a level has whole units and keeps a remainder, and writes a movement when
+//! that passes a whole unit.
 
 use core::cmp::Ordering;
 use core::fmt;

@@ -5,6 +5,9 @@
 //!
 //! The stages link the shop's catalogue, poll its open orders, read its quantities, and fetch the
 //! orders placed meanwhile. Then a person chooses the *opening count*: the stock to start from.
+//!
+//! A connection has the keys of a section of the config, and each node adds them to those of its file. So no client
+//! knows where its settings come from.
 
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -1,4 +1,4 @@
-//! Makes levels follow their *master*: an ERP that gets no pushes.
+//! Makes levels follow their *master*: an ERP that gets no pushes. Its finished moves can be corrected, so their sum is not its stock.
 //!
 //! Each reading sets the stock on hand to the ERP's, less the [pending shipments](super::pending). The ERP's movements are
 //! recorded too, but they only explain the history and bridge the time until the next reading. Demand in the ERP that no

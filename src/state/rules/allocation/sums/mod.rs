@@ -3,6 +3,8 @@
 //! The channel sees one *site*, whose quantity it lowers itself. The ledger knows only locations. So the facts of an
 //! order are merged by site, and then its units are [drawn](crate::order::DrawnUnits) from the locations of that site.
 //!
+//! Channels whose sums overlap form a flow network: a raise is allowed if all offers can still be shipped at once.
+//!
 //! | module | holds |
 //! | --- | --- |
 //! | `network` | lets takers draw units from their locations, so that as many as possible are served |

@@ -3,6 +3,9 @@
 //!
 //! A transfer never creates units: a request cannot receive more of a SKU than is in transit, or
 //! announce more without sending it. Units that arrive at any location are no longer in transit.
+//!
+//! The open units of a document are the incoming units under its reference. The function that writes movements updates
+//! the document, so files and ERPs need no rules for it.
 
 mod actions;
 

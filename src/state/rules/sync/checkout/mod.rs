@@ -3,6 +3,8 @@
 //! A granted checkout is the earliest [hold](super::held) of its order, so the order's own facts renew and end it. The last
 //! verdict on each order is kept, because requests and facts arrive in any order, and more than once.
 //!
+//! A checkout needs a decision, so it bypasses the inbox.
+//!
 //! | module | holds |
 //! | --- | --- |
 //! | `cart` | the units that a channel may sell to one cart |

@@ -2,6 +2,9 @@
 //!
 //! Where edits are accepted, a person's write behaves like one of the shop's orders: the ledger follows at once, and its units
 //! are open until a reading. Any other write only requests a reading, and names the author of the resulting question.
+//!
+//! A reading mixes an edit with concurrent sales, which is why the `WooCommerce` plugin logs each write. A difference
+//! that this log does not explain waits for an answer, which also covers a restored shop.
 
 use super::EditMode;
 use crate::Millis;
