@@ -1,6 +1,6 @@
 //! The rules of releases 0.1 to 0.5 as a WebAssembly module. It is built inside the source of release 0.5.
 //!
-//! Each export reads its input from the host and writes its output to the host. `src/sealed/lib.rs` describes them.
+//! Each export reads its input from the host and writes its output to the host. `src/state/sealed/lib.rs` describes them.
 
 extern crate self as cluster;
 

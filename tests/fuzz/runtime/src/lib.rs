@@ -7,5 +7,8 @@ pub mod clock;
 pub mod http;
 #[path = "../../../../src/node/runtime/text.rs"]
 pub mod text;
+#[path = "../../../../src/node/runtime/token_bucket.rs"]
+mod token_bucket;
 
 pub use backoff::Backoff;
+pub use token_bucket::TokenBucket;
