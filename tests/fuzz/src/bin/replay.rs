@@ -3,6 +3,8 @@
 use std::path::Path;
 use std::{fs, io};
 
+use state::{Command, Millis};
+
 fn main() -> io::Result<()> {
     let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus");
     let targets = fuzz::targets();
@@ -13,7 +15,13 @@ fn main() -> io::Result<()> {
             let path = entry?.path();
             // Names the input beforehand, because a refused allocation aborts the process.
             eprintln!("{}", path.display());
-            fuzz::run(&name, &target, &fs::read(path)?);
+            let input = fs::read(&path)?;
+            // A target returns at once from an input that it cannot decode, so outdated seeds would pass unnoticed.
+            if name == "command" && path.to_string_lossy().contains("/seed-") {
+                let log = fuzz::codec::decode::<Vec<(Millis, Command)>>(&input);
+                assert!(log.is_ok(), "the stored format has changed: run `make fuzz-corpus`");
+            }
+            fuzz::run(&name, &target, &input);
             inputs += 1;
         }
         assert!(inputs > 0, "{name} has no inputs");

@@ -11,10 +11,12 @@ use fuzz::codec;
 use fuzz::sent::Sent;
 use parsing::ParseResult;
 use serde_json::{Value, json};
+use state::channel::Definition;
 use state::command::origin::{Lane, Origin};
-use state::command::{Command, Delivery, Fact, Segment};
+use state::command::{Command, Delivery, Fact, Segment, SkuSettings};
 use state::queue::request::Publish;
 use state::{Millis, Stamp, State};
+use types::policy::Policy;
 
 const HERE: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -367,49 +369,53 @@ fn after() -> [Value; 8] {
     ]
 }
 
-fn definition() -> Value {
-    json!({"kind": "shopify", "location": "main", "home": null, "pushes": true, "fetches": true,
-        "dedup_window_ms": 604_800_000, "rate_milli": 1000, "burst": 1, "per_day": 0, "compares": true,
-        "shadow": false, "settings": {}})
+/// The JSON of a value with some fields replaced. Fields that a later format adds need no change here.
+fn with(value: impl serde::Serialize, fields: &Value) -> Value {
+    let mut value = json!(value);
+    for (name, field) in fields.as_object().expect("the fields are an object") {
+        value[name] = field.clone();
+    }
+    value
 }
 
 /// Reads a value of the state's types from JSON.
 fn from<T: serde::de::DeserializeOwned>(value: Value) -> T {
-    serde_json::from_value(value).expect("it spells it")
+    let text = value.to_string();
+    serde_json::from_value(value).unwrap_or_else(|error| panic!("{error}: {text}"))
 }
 
 /// Commands before the delivery: they set up a channel, book stock and hold a reservation.
 fn begin() -> Vec<Command> {
-    let (name, definition) = ("shop".to_string(), definition());
+    let fields =
+        json!({"pushes": true, "fetches": true, "rate_milli": 1000, "burst": 1, "compares": true});
+    let definition = with(Definition::new("shopify", "main"), &fields);
+    let fields = json!({"sku": "*", "mode": "Split", "buffers": {"Named": {"shop": {"Units": 1}}}, "max": {"All": 90}});
+    let policy = with(Policy::default(), &fields);
+    let map = |sku: &str, fields: Value| {
+        from(json!({"Map": {"sku": sku, "settings": with(SkuSettings::default(), &fields)}}))
+    };
+    let listings = json!({"shop": {"id": "1", "settings": {"variant_id": "2"}}});
     vec![
-        from(json!({"PutChannel": {"name": name, "definition": definition}})),
-        from(
-            json!({"PutPolicies": {"replaces": null, "policies": [{"sku": "*", "mode": "Split", "weights": {"Fixed": {}},
-                    "half_life_ms": null, "floor": null, "cap": null, "buffers": {"Named": {"shop": {"Units": 1}}},
-                    "risk": null, "min": {"Named": {}}, "max": {"All": 90}, "end_at": {"Named": {}}, "low_share": null}]}}),
-        ),
-        from(
-            json!({"Map": {"sku": "TEE-M", "settings": {"listings": {"shop": {"id": "1", "settings": {"variant_id": "2"}}},
-                    "components": null, "backorder": 1, "low_at": 2, "escrow": null, "abandon": false}}}),
-        ),
+        from(json!({"PutChannel": {"name": "shop", "definition": definition}})),
+        from(json!({"PutPolicies": {"replaces": null, "policies": [policy]}})),
+        map("TEE-M", json!({"listings": listings, "backorder": 1, "low_at": 2})),
         from(json!({"List": [["TEE-L", "shop", {"id": "3", "settings": {}}]]})),
         from(json!({"Claim": {"channel": "shop", "node": 1}})),
         from(
-            json!({"Request": {"idempotency": null, "asked": {"Movements": {"atomic": true, "movements": [
+            json!({"Request": {"idempotency": null, "token": null, "request": {"Movements": {"atomic": true, "movements": [
                 {"key": [1,2,3,4,5,6,7,8,9,0,1,2,3,4,5,6], "body": [1,2,3,4,5,6,7,8,9,0,1,2,3,4,5,6], "id": "m",
                  "kind": "Receipt", "sku": "TEE-M", "quantity": 10, "location": "main", "to_location": null,
                  "channel": null, "reference": null, "reason": null, "occurred_ms": null, "count": null}]}}}}),
         ),
-        from(
-            json!({"Map": {"sku": "SET", "settings": {"listings": null, "components": [["TEE-M", 2]],
-                "backorder": null, "low_at": null, "escrow": null, "abandon": false}}}),
-        ),
+        map("SET", json!({"components": [("TEE-M", types::Amount::from(2))]})),
         from(json!({"PutLocations": ["main"]})),
         from(
-            json!({"Request": {"idempotency": null, "asked": {"Hold": {"id": "r", "channel": null, "ttl_ms": 1000,
+            json!({"Request": {"idempotency": null, "token": null, "request": {"Hold": {"id": "r", "channel": null, "ttl_ms": 1000,
                 "lines": [{"sku": "SET", "quantity": 1, "location": null}], "reference": null}}}}),
         ),
-        from(json!({"Request": {"idempotency": null, "asked": {"Extend": ["r", 5000]}}})),
+        from(
+            json!({"Request": {"idempotency": null, "token": null, "request": {"Extend": ["r", 5000]}}}),
+        ),
     ]
 }
 
@@ -426,9 +432,9 @@ fn end() -> Vec<Command> {
                 {"sku": "TEE-M", "listing": "1", "revision": 0, "result": {"Observed": 0}},
                 {"sku": "TEE-L", "listing": "3", "revision": 0, "result": {"Observed": 3}}]}}),
         ),
-        from(json!({"Request": {"idempotency": null,
-                "asked": {"Confirm": {"id": "r", "lines": [["SET", 1]], "reference": "o"}}}})),
-        from(json!({"Request": {"idempotency": null, "asked": {"Release": "r"}}})),
+        from(json!({"Request": {"idempotency": null, "token": null,
+                "request": {"Confirm": {"id": "r", "lines": [["SET", 1]], "reference": "o"}}}})),
+        from(json!({"Request": {"idempotency": null, "token": null, "request": {"Release": "r"}}})),
         Command::Queue(asks().map(from).into()),
         Command::Queue(after().map(from).into()),
         from(
