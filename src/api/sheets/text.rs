@@ -44,8 +44,9 @@ pub(crate) fn decode<'a>(
     let detected = Encoding::for_bom(bytes).map(|(marked, _)| marked).or(named.transpose()?);
     let encoding = detected.or_else(|| utf_16(bytes)).unwrap_or_else(|| {
         // A file with a damaged character, or of two sources, is still UTF-8: its other names must not be changed.
-        let mut valid = bytes.utf8_chunks().map(|chunk| chunk.valid());
-        let is_utf_8 = str::from_utf8(bytes).is_ok() || valid.any(|text| !text.is_ascii());
+        // Only a whole run of non-ASCII bytes counts, because two letters of a Cyrillic code page can be valid UTF-8.
+        let mut runs = bytes.split(u8::is_ascii).filter(|run| !run.is_empty());
+        let is_utf_8 = str::from_utf8(bytes).is_ok() || runs.any(|run| str::from_utf8(run).is_ok());
         if is_utf_8 { UTF_8 } else { code_page(bytes, reading) }
     });
     Ok(encoding.decode_with_bom_removal(bytes).0)

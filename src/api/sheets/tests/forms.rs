@@ -35,6 +35,7 @@ fn a_code_page_is_recognised() {
         (encoding_rs::WINDOWS_1252, ["CRÈME", "GIFT-10€"]),
         (encoding_rs::WINDOWS_1252, ["PÃO", "CUP-½"]),
         (encoding_rs::WINDOWS_1251, ["Кружка", "Футболка"]),
+        (encoding_rs::WINDOWS_1251, ["Кружка", "Чёрный"]),
         (encoding_rs::WINDOWS_1253, ["Κούπα", "Κόκκινο"]),
     ] {
         let [first, second] = skus;
