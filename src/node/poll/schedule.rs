@@ -1,5 +1,6 @@
-//! Runs the jobs of a channel. A [`Job`] makes one step at a time, and says when the next one is due. Only the scheduler
-//! waits between steps, watches the state, and asks whether this node does the job.
+//! Runs the jobs of a channel. A [`Job`] makes one step at a time, and says when the next one is due. The scheduler waits
+//! between steps, watches the state, and asks whether this node does the job. The surveys, `failover` and `default_place`
+//! have loops of their own.
 
 use std::time::Duration;
 
