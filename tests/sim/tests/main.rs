@@ -23,7 +23,10 @@ fn has_fresh_seeds() -> bool {
 /// Runs the simulator with this planted bug, or with none. Returns its exit code and its output.
 fn run(bug: Option<&str>, options: &str) -> (Option<i32>, String) {
     eprintln!("SIM_SEED={}: stockraft-sim {options}", seed(1));
-    let run = std::process::Command::new(env!("CARGO_BIN_EXE_stockraft-sim"))
+    // A shell script that wraps the compiler drops `CARGO_BIN_EXE_stockraft-sim`, because of its hyphen.
+    let program =
+        std::env::current_exe().unwrap().parent().unwrap().with_file_name("stockraft-sim");
+    let run = std::process::Command::new(program)
         .args(options.split_whitespace())
         .envs(bug.map(|bug| ("STOCKRAFT_PLANTED_BUG", bug)))
         .output()
