@@ -103,14 +103,18 @@ fn breaking_changes(released: &BTreeSet<String>, present: &BTreeSet<String>) -> 
 #[test]
 fn the_commands_and_flags_of_each_release_are_still_offered() {
     let present = flags(&testkit::program(), &[]);
-    for release in WITH_INTERFACES {
+    let promised = |release| {
         let mut released = pinned(release, "flags.txt");
         released.retain(|line| line.split(' ').nth(1) != Some(REMOVED_COMMAND));
+        released
+    };
+    for release in WITH_INTERFACES {
+        let released = promised(release);
         assert_eq!(breaking_changes(&released, &present), [""; 0], "release {}", release.name);
     }
 
     // The comparison can fail.
-    let mut released = pinned(RELEASE_0_2, "flags.txt");
+    let mut released = promised(RELEASE_0_2);
     released.insert("stockraft serve --quickly".into());
     released.remove("stockraft stock get needs argument 1");
     assert_eq!(
