@@ -5,8 +5,6 @@
 
 mod invariants;
 mod offers;
-// A release contains no planted bugs.
-#[cfg(debug_assertions)]
 mod planted;
 
 /// The `n`th seed, counted from 1.
