@@ -9,7 +9,7 @@ use crate::{LineError, Reading, quoted};
 
 /// Bytes by which UTF-16 without a mark is recognised.
 const SAMPLE_BYTES: usize = 512;
-/// Bytes by which a code page is recognised. The detector is slow, so it gets only lines that are not ASCII.
+/// Bytes by which a code page is recognised. The detector is slow.
 const CODE_PAGE_SAMPLE_BYTES: usize = 64 << 10;
 /// The first bytes of file types that hold no table, each with an error that names the fix.
 const NON_TABLE_SIGNATURES: [(&[u8], &str); 4] = [
@@ -54,8 +54,9 @@ pub(crate) fn decode<'a>(
 
 /// Guesses the code page, and notes the guess for the preview.
 fn code_page(bytes: &[u8], reading: &mut Reading) -> &'static Encoding {
-    let lines =
-        bytes.split_inclusive(|byte| b"\r\n".contains(byte)).filter(|line| !line.is_ascii());
+    // Windows-1252 has its symbols below 0xC0. Alone, they can pass for Cyrillic letters.
+    let has_letter = |line: &&[u8]| line.iter().any(|byte| *byte >= 0xC0);
+    let lines = bytes.split_inclusive(|byte| b"\r\n".contains(byte)).filter(has_letter);
     let sample: Vec<u8> = lines.flatten().copied().take(CODE_PAGE_SAMPLE_BYTES).collect();
     let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
     detector.feed(&sample, false);

@@ -34,6 +34,8 @@ fn a_code_page_is_recognised() {
     for (encoding, skus) in [
         (encoding_rs::WINDOWS_1252, ["CRÈME", "GIFT-10€"]),
         (encoding_rs::WINDOWS_1252, ["PÃO", "CUP-½"]),
+        (encoding_rs::WINDOWS_1252, ["N°½", "MUG"]),
+        (encoding_rs::WINDOWS_1252, ["PRICE-€€", "MUG"]),
         (encoding_rs::WINDOWS_1251, ["Кружка", "Футболка"]),
         (encoding_rs::WINDOWS_1251, ["Кружка", "Чёрный"]),
         (encoding_rs::WINDOWS_1253, ["Κούπα", "Κόκκινο"]),
