@@ -57,7 +57,7 @@ pub struct ProductOutline {
     pub listings: Vec<String>,
     /// True if it is not published.
     pub is_draft: bool,
-    /// Whether the marketplace ships the product; `None` if the channel does not say. The product is fetched if the
+    /// True if the marketplace ships the product; `None` if the channel does not say. The product is fetched if the
     /// ledger disagrees.
     pub is_fulfilled: Option<bool>,
 }

@@ -37,7 +37,7 @@ pub enum Punctuality {
     Late,
 }
 
-/// Whether a channel's webhooks can reach a node.
+/// The state of the route from a channel's webhooks to the nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum WebhookPath {
     /// No obstacle is known.
@@ -60,7 +60,6 @@ pub struct WebhookReport {
     pub last_received_ms: Option<Millis>,
     /// Authentic webhooks that could not be read, repetitions included.
     pub unreadable: u64,
-    /// Whether the webhooks can reach a node.
     pub path: WebhookPath,
     /// True if a poll lately found a sale whose webhook did not follow in time.
     pub has_missed_sale: bool,

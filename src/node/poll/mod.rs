@@ -161,7 +161,7 @@ impl PollPause {
         backoff.min(longest).max(Duration::from_millis(wait_ms))
     }
 
-    /// What a person can do about it; empty if nothing, or if its text says that.
+    /// The fix that a person can apply; empty if there is none, or if the error's text names it.
     fn suggested_fix(&self, kind: ChannelKind) -> &'static str {
         if let Self::Api(error) = self { suggested_fix(kind, error) } else { "" }
     }

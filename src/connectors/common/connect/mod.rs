@@ -30,11 +30,10 @@ pub struct PromptedKey {
     pub key: &'static str,
     /// Its name at the service, such as "Consumer key".
     pub label: &'static str,
-    /// Whether the key is required.
     pub need: KeyNeed,
 }
 
-/// Whether a key is required, and where its value comes from.
+/// The source of a key's value, which also says if the key is required.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyNeed {
     /// The key is required.
